@@ -18,7 +18,7 @@ public sealed class AllocationTests
     private static readonly byte[] _value = new byte[256];
 
     [Fact]
-    public async Task A_linearizable_get_of_256_bytes()
+    public async Task A_linearizable_get_of_256_bytes_stays_within_its_allocation_budget()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.PutAsync(_key, _value);
@@ -27,14 +27,14 @@ public sealed class AllocationTests
     }
 
     [Fact]
-    public async Task What_the_caller_of_a_put_of_256_bytes_leaves()
+    public async Task The_caller_of_a_put_of_256_bytes_stays_within_its_allocation_budget()
     {
         await using OneMember member = await OneMember.OpenAsync();
         AssertBytesEach(1250, () => member.Store.PutAsync(_key, _value).AsTask().Wait());
     }
 
     [Fact]
-    public void Applying_a_put_of_256_bytes_among_others()
+    public void Applying_a_batch_of_puts_stays_within_its_allocation_budget()
     {
         const int together = 64;
         using TemporaryFolder folder = new();

@@ -15,7 +15,7 @@ public sealed class ApplyHintsTests : IDisposable
     private IApplyHints Hints => _machine;
 
     [Fact]
-    public void Only_a_put_is_quick()
+    public void Only_a_put_is_hinted_as_quick_to_apply()
     {
         Operation put = Operation.Put("key", "value");
         Assert.True(Hints.IsQuick(CommandCodec.Write(new OperationCommand(put))));

@@ -13,7 +13,7 @@ public sealed class AttestationTests
     [Theory(Timeout = 900_000)]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_store_that_holds_what_nobody_wrote_is_rebuilt_while_the_others_go_on(bool leads)
+    public async Task A_diverged_store_is_rebuilt_while_the_other_members_keep_serving(bool leads)
     {
         await using Trio trio = await Trio.OpenAsync(attestationInterval: TimeSpan.FromMilliseconds(40));
         NodeId leader = await trio.Stores[0].WaitForLeaderAsync(Cancel);
@@ -32,7 +32,7 @@ public sealed class AttestationTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task Whoever_has_made_no_checkpoint_for_long_makes_one_for_a_member_that_is_rebuilt()
+    public async Task A_member_without_a_recent_checkpoint_makes_one_to_rebuild_another_member()
     {
         const int Puts = 6000;
         const int Odd = 2;
@@ -83,7 +83,7 @@ public sealed class AttestationTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task A_member_whose_store_cannot_even_be_opened_is_rebuilt_and_keeps_what_is_left_of_the_file()
+    public async Task A_member_whose_store_cannot_be_opened_is_rebuilt_and_keeps_the_damaged_file()
     {
         const int Odd = 1;
         await using Trio trio = await Trio.OpenAsync(logBytesKeptMax: 0, TimeSpan.Zero);
@@ -104,7 +104,7 @@ public sealed class AttestationTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task A_member_whose_store_cannot_be_opened_applies_its_own_log_again_if_that_is_whole()
+    public async Task A_member_whose_store_cannot_be_opened_replays_its_own_log_if_that_is_complete()
     {
         const int Odd = 1;
         await using Trio trio = await Trio.OpenAsync(attestationInterval: TimeSpan.Zero);

@@ -7,7 +7,7 @@ namespace RaftKv.Tests;
 public sealed class ByteKeyTests
 {
     [Fact]
-    public async Task Literals_arrays_and_memory_are_keys_wherever_text_is()
+    public async Task Keys_can_be_UTF8_literals_arrays_or_memory_wherever_strings_are_accepted()
     {
         await using OneMember one = await OneMember.OpenAsync();
         KeyValueStore store = one.Store;

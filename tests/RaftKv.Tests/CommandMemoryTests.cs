@@ -25,7 +25,7 @@ public sealed class CommandMemoryTests : IDisposable
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public void Every_revision_holds_on_every_member_what_was_written_at_it(ulong seed)
+    public void Every_member_has_the_written_value_at_every_revision(ulong seed)
     {
         SimulatedCluster cluster = new(new SimulatedClusterOptions
         {

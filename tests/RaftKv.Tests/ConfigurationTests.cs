@@ -35,7 +35,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void What_is_not_configured_keeps_its_default()
+    public void An_option_that_is_not_configured_keeps_its_default()
     {
         KeyValueStoreOptions options = Bind("""{ "DataDirectory": "data" }""");
 
@@ -44,7 +44,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void Variables_of_the_environment_replace_what_a_file_says()
+    public void Environment_variables_override_a_configuration_file()
     {
         const string Prefix = "RAFTKV_TEST_CONFIGURATION_";
         Environment.SetEnvironmentVariable(Prefix + "NodeId", "3");
@@ -73,7 +73,7 @@ public sealed class ConfigurationTests
     [InlineData("""{ "Members": { "1": "" } }""", "Members:1 is empty")]
     [InlineData("""{ "Members": [ "127.0.0.1:7001" ] }""", "Members:0 is '0'")]
     [InlineData("""{ "Certificates": "certificates/" }""", "Certificates cannot be set by configuration")]
-    public async Task What_cannot_be_read_is_named_with_its_key(string json, string said)
+    public async Task An_invalid_value_is_reported_with_its_key(string json, string said)
     {
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => KeyValueStore.OpenAsync(Bind(json)));
 
@@ -82,7 +82,7 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
-    public void Options_of_a_node_of_ones_own_are_read_in_the_same_way()
+    public void RaftNodeOptions_bind_from_configuration_in_the_same_way()
     {
         RaftNodeOptions options = new ConfigurationBuilder()
             .AddJsonStream(Json("""{ "NodeId": "2", "Listen": "127.0.0.1:7002", "Members": { "1": "db1.example:7001", "2": "127.0.0.1:7002" } }"""))

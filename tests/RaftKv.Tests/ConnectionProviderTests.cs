@@ -29,7 +29,7 @@ public sealed class ConnectionProviderTests
     [InlineData(Fault.StreamHangs, "nothing was received from it")]
     [InlineData(Fault.StreamBlocks, "nothing was received from it")]
     [Long]
-    public async Task A_leader_whose_streams_fail_says_why_and_nothing_acknowledged_is_lost(Fault fault, string words)
+    public async Task A_leader_whose_streams_fail_logs_the_reason_and_loses_no_acknowledged_write(Fault fault, string words)
     {
         await using Cluster cluster = await Cluster.StartAsync();
         await cluster.Stores[0].PutAsync("before", "v", cancellationToken: Token);
@@ -48,7 +48,7 @@ public sealed class ConnectionProviderTests
     }
 
     [Fact]
-    public async Task A_provider_that_throws_is_named_once_and_asked_again()
+    public async Task A_provider_that_throws_is_logged_once_and_retried()
     {
         await using Cluster cluster = await Cluster.StartAsync(Fault.ProviderThrows);
         await cluster.UntilSaidAsync("no line to member-2");
@@ -64,7 +64,7 @@ public sealed class ConnectionProviderTests
     [Theory]
     [InlineData(Fault.ProviderHangs)]
     [InlineData(Fault.StreamHangs)]
-    public async Task What_hangs_and_ignores_its_token_does_not_keep_a_member_from_stopping(Fault fault)
+    public async Task A_provider_that_hangs_and_ignores_cancellation_does_not_block_shutdown(Fault fault)
     {
         await using Cluster cluster = await Cluster.StartAsync(fault);
         await cluster.Stores[1].PutAsync("k", "v", cancellationToken: Token);
@@ -75,7 +75,7 @@ public sealed class ConnectionProviderTests
     }
 
     [Fact]
-    public void Settings_that_do_not_fit_are_named()
+    public void Settings_that_conflict_with_a_connection_provider_are_reported()
     {
         Provider provider = new([]);
         IPEndPoint place = new(IPAddress.Loopback, 7001);

@@ -16,7 +16,7 @@ public sealed class DamagedFilesTests
 
     [Long]
     [Fact]
-    public async Task A_flipped_bit_in_the_store_is_named_and_never_served() => await Rounds.RunAsync(25, async random =>
+    public async Task A_bit_flip_in_the_store_is_reported_and_never_served() => await Rounds.RunAsync(25, async random =>
     {
         SimulatedDisk disk = await FilledAsync(random);
         byte[] intact = disk.ReadFile("store/store.db");
@@ -28,7 +28,7 @@ public sealed class DamagedFilesTests
     });
 
     [Fact]
-    public async Task A_flipped_bit_in_the_log_is_named_and_never_served() => await Rounds.RunAsync(6, async random =>
+    public async Task A_bit_flip_in_the_log_is_reported_and_never_served() => await Rounds.RunAsync(6, async random =>
     {
         SimulatedDisk disk = await FilledAsync(random);
         string log = disk.Files().First(path => path.StartsWith("wal/", StringComparison.Ordinal));

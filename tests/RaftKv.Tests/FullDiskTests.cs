@@ -13,7 +13,7 @@ public sealed class FullDiskTests
 
     [Long]
     [Fact]
-    public async Task On_a_full_disk_puts_are_refused_and_deletions_and_compaction_make_room_for_others()
+    public async Task A_full_disk_rejects_puts_until_deletions_and_compaction_free_space()
     {
         SimulatedDisk disk = new(new SplittableRandom(1)) { CapacityBytes = 180_000_000 };
         int kept;
@@ -34,7 +34,7 @@ public sealed class FullDiskTests
     }
 
     [Fact]
-    public async Task A_store_whose_disk_was_filled_by_others_goes_on_by_itself_when_there_is_room()
+    public async Task A_store_on_a_disk_filled_by_other_files_resumes_automatically_when_space_is_freed()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         await using OneMember member = await OneMember.OpenAsync(disk);

@@ -9,7 +9,7 @@ namespace RaftKv.Tests;
 public sealed partial class JsonTests
 {
     [Fact]
-    public async Task Values_are_written_and_read_by_generated_contexts()
+    public async Task Values_round_trip_through_source_generated_JSON_contexts()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -26,7 +26,7 @@ public sealed partial class JsonTests
     }
 
     [Fact]
-    public async Task What_is_no_such_json_is_named_by_its_key()
+    public async Task Invalid_JSON_throws_an_exception_that_names_the_key()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.PutAsync("order/1", "tea");

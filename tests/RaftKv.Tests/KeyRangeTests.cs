@@ -7,7 +7,7 @@ namespace RaftKv.Tests;
 public sealed class KeyRangeTests
 {
     [Fact]
-    public void A_prefix_holds_exactly_the_keys_that_begin_with_it() =>
+    public void A_prefix_range_contains_exactly_the_keys_that_start_with_it() =>
         Prop.ForAll<byte[], byte[], bool>((prefix, rest, joined) =>
         {
             byte[] key = joined ? [.. prefix, .. rest] : rest;
@@ -22,10 +22,10 @@ public sealed class KeyRangeTests
         Assert.Equal(end, KeyRange.Prefix(prefix).End!.Value.ToArray());
 
     [Fact]
-    public void A_prefix_of_greatest_bytes_has_no_end() => Assert.Null(KeyRange.Prefix(new byte[] { 0xFF, 0xFF }).End);
+    public void A_prefix_of_only_FF_bytes_has_no_end() => Assert.Null(KeyRange.Prefix(new byte[] { 0xFF, 0xFF }).End);
 
     [Fact]
-    public void A_single_key_holds_itself_and_not_its_successor()
+    public void A_single_key_range_contains_the_key_but_not_its_successor()
     {
         KeyRange single = KeyRange.Single("a");
 
@@ -35,14 +35,14 @@ public sealed class KeyRangeTests
     }
 
     [Fact]
-    public void An_end_at_or_before_the_start_holds_nothing()
+    public void A_range_that_ends_at_or_before_its_start_is_empty()
     {
         Assert.False(KeyRange.Between("b", "b").Contains("b"u8));
         Assert.False(KeyRange.Between("b", "a").Contains("a"u8));
     }
 
     [Fact]
-    public void What_follows_a_page_begins_after_its_last_key()
+    public void The_range_after_a_key_excludes_that_key()
     {
         KeyRange rest = KeyRange.Between("a", "c").After("b"u8.ToArray());
 

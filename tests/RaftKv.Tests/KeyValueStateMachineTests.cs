@@ -17,7 +17,7 @@ public sealed class KeyValueStateMachineTests
     private static readonly MvccOptions Small = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 8192 };
 
     [Fact]
-    public void Every_answer_is_the_models_in_whatever_batches_commands_come() => Rounds.Run(60, random =>
+    public void Every_result_matches_the_model_regardless_of_batching() => Rounds.Run(60, random =>
     {
         SimulatedDisk disk = new(random.Fork("disk"));
         using KeyValueStateMachine machine = new(disk.Root, Small);
@@ -66,7 +66,7 @@ public sealed class KeyValueStateMachineTests
     });
 
     [Fact]
-    public void A_batch_with_a_compaction_that_is_repeated_after_a_full_disk_applies_each_command_once()
+    public void A_batch_with_a_compaction_retried_after_a_full_disk_applies_each_command_once()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using KeyValueStateMachine machine = new(disk.Root, Small);
@@ -90,7 +90,7 @@ public sealed class KeyValueStateMachineTests
     }
 
     [Fact]
-    public void Bytes_that_are_no_command_change_nothing_and_are_answered_so()
+    public void Malformed_commands_change_nothing_and_are_reported_as_malformed()
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, Small);
         byte[][] noise = [[], [0], [99, 1, 2], [MachineFormat.First, 1, 7]];
@@ -106,7 +106,7 @@ public sealed class KeyValueStateMachineTests
     }
 
     [Fact]
-    public void A_key_longer_than_the_store_can_hold_changes_nothing_even_in_the_branch_that_does_not_run()
+    public void An_oversized_key_makes_a_command_malformed_even_in_the_branch_that_does_not_run()
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, Small);
         byte[] key = new byte[MvccStore.KeyBytesMax + 1];
@@ -124,7 +124,7 @@ public sealed class KeyValueStateMachineTests
     }
 
     [Fact]
-    public void A_restart_goes_on_from_the_last_checkpoint()
+    public void A_restart_resumes_from_the_last_checkpoint()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         long index = 0;
@@ -143,7 +143,7 @@ public sealed class KeyValueStateMachineTests
     }
 
     [Fact]
-    public void What_compaction_frees_is_given_back_while_writing_goes_on()
+    public void The_file_shrinks_after_a_compaction_while_writes_continue()
     {
         const int roundsMax = 2000;
         SimulatedDisk disk = new(new SplittableRandom(1));
@@ -168,7 +168,7 @@ public sealed class KeyValueStateMachineTests
     }
 
     [Fact]
-    public void A_large_deletion_is_one_revision_and_is_dropped_whole_when_closing_cannot_wait_for_it()
+    public void A_large_delete_is_one_revision_and_is_rolled_back_if_shutdown_interrupts_it()
     {
         const int Keys = 3000;
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, Small);
@@ -192,7 +192,7 @@ public sealed class KeyValueStateMachineTests
     }
 
     [Fact]
-    public void A_slice_that_cannot_be_opened_keeps_nobody_from_closing_the_machine()
+    public void A_failure_to_open_a_slice_does_not_block_closing_the_state_machine()
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, Small);
         machine.Store.Dispose();

@@ -8,7 +8,7 @@ public sealed class KeyValueStoreInterfaceTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Text_reaches_a_store_through_the_interface()
+    public async Task String_overloads_work_through_the_interface()
     {
         await using OneMember member = await OneMember.OpenAsync();
         IKeyValueStore store = member.Store;

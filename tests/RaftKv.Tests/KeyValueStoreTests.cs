@@ -13,7 +13,7 @@ public sealed class KeyValueStoreTests
 
     // The calls that docs/concepts.md introduces, with patience for machines that are busy.
     [Fact]
-    public async Task A_few_lines_embed_a_store_in_a_directory()
+    public async Task An_embedded_store_supports_puts_gets_transactions_and_watches()
     {
         using TemporaryFolder folder = new();
         string directory = folder.Path;
@@ -41,7 +41,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task What_was_put_is_read_back_with_its_numbers()
+    public async Task A_put_is_read_back_with_its_revisions_and_version()
     {
         await using OneMember member = await OneMember.OpenAsync();
 
@@ -57,7 +57,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task A_deletion_counts_returns_and_ends_an_incarnation()
+    public async Task A_delete_returns_its_count_and_previous_values_and_resets_the_version()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "ab", "b");
@@ -74,7 +74,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task A_range_is_limited_counted_and_read_at_old_revisions()
+    public async Task A_range_read_supports_limits_counts_and_old_revisions()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "b", "c", "d");
@@ -99,7 +99,7 @@ public sealed class KeyValueStoreTests
     [InlineData(new byte[] { 1 }, new byte[] { })]
     [InlineData(new byte[] { 1 }, new byte[] { 1 })]
     [InlineData(new byte[] { 0x61 }, new byte[] { 0 })]
-    public async Task A_range_that_ends_at_or_before_its_start_holds_nothing_wherever_it_starts(byte[] start, byte[] end)
+    public async Task A_range_that_ends_at_or_before_its_start_is_empty_in_every_operation(byte[] start, byte[] end)
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("\0", "\0\0", "\u0001", "a", "b");
@@ -123,7 +123,7 @@ public sealed class KeyValueStoreTests
     [Theory]
     [InlineData(0)]
     [InlineData(-1)]
-    public async Task Pages_show_one_revision_however_much_is_written_between_them(long newest)
+    public async Task A_paged_enumeration_reads_one_revision_despite_concurrent_writes(long newest)
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync([.. Enumerable.Range(0, 25).Select(i => $"k{i:d2}")]);
@@ -159,7 +159,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task Revisions_that_are_not_there_are_told_apart()
+    public async Task Compacted_and_future_revisions_throw_distinct_exceptions()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "b", "c");
@@ -181,7 +181,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task A_request_that_can_never_succeed_is_refused_and_changes_nothing()
+    public async Task An_invalid_request_is_rejected_and_changes_nothing()
     {
         await using OneMember member = await OneMember.OpenAsync();
 
@@ -193,7 +193,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task A_restart_keeps_everything() => await Rounds.RunAsync(3, async random =>
+    public async Task A_restart_keeps_every_acknowledged_write() => await Rounds.RunAsync(3, async random =>
     {
         SimulatedDisk disk = new(random.Fork("disk"));
         List<string> acknowledged = [];
@@ -218,7 +218,7 @@ public sealed class KeyValueStoreTests
     });
 
     [Fact]
-    public async Task A_closed_store_refuses_everything()
+    public async Task A_closed_store_rejects_reads_and_writes()
     {
         OneMember member = await OneMember.OpenAsync();
         await member.DisposeAsync();
@@ -236,7 +236,7 @@ public sealed class KeyValueStoreTests
     }
 
     [Fact]
-    public async Task Every_mistake_in_the_options_is_one_sentence()
+    public async Task Every_invalid_option_is_described_in_the_error()
     {
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => KeyValueStore.OpenAsync(
             new KeyValueStoreOptions { KeyBytesMax = 0, TransactionOperationsMax = 10_001 }));

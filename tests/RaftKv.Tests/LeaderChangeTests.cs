@@ -10,7 +10,7 @@ namespace RaftKv.Tests;
 public sealed class LeaderChangeTests
 {
     [Fact]
-    public async Task A_sole_member_leads_until_it_stops()
+    public async Task A_sole_member_reports_that_it_leads_until_it_stops()
     {
         List<LeaderChange> told = [];
         await using (OneMember one = await OneMember.OpenAsync())
@@ -33,7 +33,7 @@ public sealed class LeaderChangeTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task The_others_are_told_that_a_leader_handed_over()
+    public async Task Followers_are_notified_when_the_leader_hands_over()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
         int leader = await trio.UntilLeaderAsync();

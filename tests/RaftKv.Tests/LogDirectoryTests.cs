@@ -11,7 +11,7 @@ public sealed class LogDirectoryTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public async Task The_log_is_kept_there_and_nowhere_else()
+    public async Task The_log_is_stored_only_in_the_log_directory()
     {
         await WriteAsync("data", "log");
 
@@ -22,7 +22,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_log_is_moved_out_by_the_setting_and_on_and_back_by_hand()
+    public async Task A_log_is_moved_out_by_the_setting_and_can_then_be_moved_manually()
     {
         await WriteAsync("data", null);
 
@@ -45,7 +45,7 @@ public sealed class LogDirectoryTests : IDisposable
     [InlineData("empty")]
     [InlineData("without segments")]
     [InlineData("not named")]
-    public async Task A_missing_log_is_named_and_no_new_one_is_begun(string how)
+    public async Task A_missing_log_fails_startup_and_no_new_log_is_created(string how)
     {
         await WriteAsync("data", "log");
         Directory.Move(At("log"), At("unmounted"));
@@ -66,7 +66,7 @@ public sealed class LogDirectoryTests : IDisposable
     [InlineData("used")]
     [InlineData("inner")]
     [InlineData("empty")]
-    public async Task The_log_of_another_member_is_named_also_under_the_same_number(string data)
+    public async Task The_log_of_another_member_is_rejected_even_if_it_has_the_same_ID(string data)
     {
         await WriteAsync("data", "log");
         await WriteAsync("used", "used-log");
@@ -80,7 +80,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_log_that_nobody_claims_is_left_alone()
+    public async Task A_log_without_an_owner_file_is_not_adopted()
     {
         await WriteAsync("data", null);
 
@@ -88,7 +88,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_from_before_the_move_does_not_overwrite_the_log()
+    public async Task A_data_directory_copied_before_the_move_cannot_overwrite_the_log()
     {
         await WriteAsync("data", null);
         Copy("data", "copy");
@@ -98,7 +98,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_copy_cannot_use_the_log_beside_the_original_nor_be_forced_with_it()
+    public async Task A_copied_data_directory_cannot_open_or_force_a_cluster_with_the_original_log()
     {
         await WriteAsync("data", "log");
         Copy("data", "copy");
@@ -118,7 +118,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_link_from_the_data_directory_to_the_log_directory_does_no_harm()
+    public async Task A_symlink_from_the_data_directory_to_the_log_directory_works()
     {
         Requires.SymbolicLinks();
         Directory.CreateDirectory(At("log"));
@@ -131,7 +131,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_survivor_is_forced_by_its_data_directory_alone()
+    public async Task ForceNewCluster_finds_the_log_from_the_data_directory()
     {
         await WriteAsync("data", "log");
 
@@ -141,7 +141,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_backup_is_restored_into_both_directories_but_not_over_a_log()
+    public async Task A_backup_is_restored_into_both_directories_but_not_over_an_existing_log()
     {
         await WriteAsync("data", "log");
         using MemoryStream backup = new();
@@ -161,7 +161,7 @@ public sealed class LogDirectoryTests : IDisposable
     [InlineData("data")]
     [InlineData("data/")]
     [InlineData("data/store")]
-    public void A_place_that_is_not_the_logs_own_is_a_mistake(string log) => Assert.StartsWith(
+    public void A_blank_log_directory_or_one_that_overlaps_the_data_is_rejected(string log) => Assert.StartsWith(
         "LogDirectory must be", Assert.Single(new KeyValueStoreOptions { DataDirectory = "data", LogDirectory = log }.FindMistakes()),
         StringComparison.Ordinal);
 

@@ -19,7 +19,7 @@ public sealed class LongReadTests
     [InlineData("range of one key")]
     [InlineData("get")]
     [InlineData("after a barrier")]
-    public async Task A_leader_writes_and_reads_on_while_more_reads_hang_than_it_has_processors(string kind)
+    public async Task A_leader_keeps_serving_while_more_reads_hang_than_it_has_CPUs(string kind)
     {
         using ManualResetEventSlim hangs = new(), goOn = new(initialState: true);
         byte[] slow = "only the disk has this"u8.ToArray();
@@ -50,7 +50,7 @@ public sealed class LongReadTests
     }
 
     [Fact]
-    public async Task Enumerating_a_range_that_was_changed_since_reads_each_page_about_once()
+    public async Task Enumerating_an_old_revision_reads_each_page_about_once()
     {
         const int keys = 10_000;
         SimulatedDisk disk = new(new SplittableRandom(1));

@@ -16,7 +16,7 @@ public sealed class MajorityOfFoundersTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Two_of_three_founders_have_locks_and_can_remove_the_third(bool isInMemory)
+    public async Task Two_of_three_initial_members_can_use_locks_and_remove_the_third(bool isInMemory)
     {
         using TemporaryFolder folder = new();
         MemoryNetwork? network = isInMemory ? new MemoryNetwork() : null;

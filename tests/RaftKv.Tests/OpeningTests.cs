@@ -39,7 +39,7 @@ public sealed class OpeningTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task One_of_three_opens_with_what_it_had_while_the_others_are_away()
+    public async Task One_of_three_members_opens_with_its_data_while_the_others_are_down()
     {
         await using Trio trio = await Trio.OpenAsync();
         await PutAsync(trio.Stores[0]);

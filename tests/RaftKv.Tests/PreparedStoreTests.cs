@@ -11,7 +11,7 @@ namespace RaftKv.Tests;
 public sealed class PreparedStoreTests
 {
     [Fact]
-    public async Task A_store_that_is_closed_before_it_was_open_says_so()
+    public async Task Calls_fail_with_Stopped_if_a_store_is_closed_before_it_opens()
     {
         using TemporaryFolder folder = new();
         KeyValueStore store = KeyValueStore.Prepare(new KeyValueStoreOptions { DataDirectory = folder.Path });
@@ -25,7 +25,7 @@ public sealed class PreparedStoreTests
     }
 
     [Fact]
-    public async Task Opening_can_be_tried_again()
+    public async Task A_failed_start_can_be_retried()
     {
         using TemporaryFolder folder = new();
         KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = OneMember.RequestTime };
@@ -45,7 +45,7 @@ public sealed class PreparedStoreTests
     }
 
     [Fact]
-    public async Task A_small_store_takes_little_of_the_disk()
+    public async Task A_small_store_uses_little_disk_space()
     {
         using TemporaryFolder folder = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
@@ -56,7 +56,7 @@ public sealed class PreparedStoreTests
     }
 
     [Fact]
-    public async Task A_node_that_is_started_by_itself_carries_a_store()
+    public async Task A_store_works_over_a_separately_started_node()
     {
         using TemporaryFolder folder = new();
         KeyValueStoreOptions options = new() { RequestTimeout = OneMember.RequestTime };
@@ -71,7 +71,7 @@ public sealed class PreparedStoreTests
     }
 
     [Fact]
-    public void Members_are_read_from_one_text()
+    public void Members_are_parsed_from_one_string()
     {
         Assert.Equal(
             new Dictionary<NodeId, EndPoint>
@@ -85,7 +85,7 @@ public sealed class PreparedStoreTests
     }
 
     [Fact]
-    public async Task Every_change_of_members_shows_once_it_was_awaited()
+    public async Task A_membership_change_is_visible_as_soon_as_its_call_returns()
     {
         using TemporaryFolder folder = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
@@ -101,7 +101,7 @@ public sealed class PreparedStoreTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task Members_can_talk_over_a_transport_of_ones_own()
+    public async Task Members_can_communicate_over_a_custom_transport()
     {
         using TemporaryFolder folder = new();
         ConcurrentDictionary<NodeId, TransportSetup> network = [];

@@ -27,7 +27,7 @@ public sealed class RangeOptionsTests
     [InlineData(SortBy.CreateRevision, true, 0, "acb")]
     [InlineData(SortBy.ModRevision, true, 2, "ac")]
     [InlineData(SortBy.Value, false, 0, "cba")]
-    public async Task Pairs_come_in_the_order_asked_for(SortBy by, bool descending, int limit, string expected)
+    public async Task A_range_is_sorted_in_the_requested_order(SortBy by, bool descending, int limit, string expected)
     {
         await using OneMember member = await OpenAsync();
         RangeOptions options = new() { SortBy = by, Descending = descending, Limit = limit };
@@ -40,7 +40,7 @@ public sealed class RangeOptionsTests
     }
 
     [Fact]
-    public async Task Bounds_leave_keys_out_and_a_count_returns_none()
+    public async Task Revision_bounds_filter_keys_and_CountOnly_returns_no_items()
     {
         await using OneMember member = await OpenAsync();
 
@@ -51,7 +51,7 @@ public sealed class RangeOptionsTests
     }
 
     [Fact]
-    public async Task Pages_keep_to_the_bounds_and_refuse_another_order()
+    public async Task A_paged_enumeration_applies_revision_bounds_and_rejects_descending_order()
     {
         await using OneMember member = await OpenAsync();
         List<string> keys = [];

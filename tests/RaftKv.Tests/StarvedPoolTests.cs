@@ -16,7 +16,7 @@ public sealed class StarvedPoolTests
 
     [Fact]
     [Long]
-    public async Task Who_waits_on_a_thread_of_his_own_gets_his_answer_and_the_leader_stays()
+    public async Task With_a_starved_thread_pool_blocking_calls_complete_and_the_leader_stays()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
         KeyValueStore leader = trio.Stores[await trio.UntilLeaderAsync()];
@@ -42,7 +42,7 @@ public sealed class StarvedPoolTests
 
     [Long]
     [Fact]
-    public async Task Commands_queries_and_snapshots_of_an_object_need_no_thread_of_the_pool()
+    public async Task Object_commands_queries_and_snapshots_need_no_thread_pool_thread()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
         await trio.UntilLeaderAsync();
@@ -60,7 +60,7 @@ public sealed class StarvedPoolTests
 
     // A request is completed on a thread of the library's, which must not be held up by whoever awaits it.
     [Fact]
-    public async Task An_applications_code_goes_on_in_the_processs_pool()
+    public async Task Application_code_continues_on_the_thread_pool()
     {
         await using Trio trio = await Trio.OpenAsync();
         for (int i = 0; i < 100; i++)

@@ -16,7 +16,7 @@ public sealed class StoreFormatTests
     private static readonly MvccOptions Small = new() { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 8192, SettledBytesMax = 0 };
 
     [Fact]
-    public void The_store_takes_the_later_format_of_its_file_once_every_member_reads_it()
+    public void The_store_file_format_is_raised_when_the_machine_format_is_activated()
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(new SplittableRandom(1)).Root, Small);
         StoreCommand[] commands = [new CommandGenerator(new SplittableRandom(1)).Command()];
@@ -35,7 +35,7 @@ public sealed class StoreFormatTests
     [InlineData(MachineFormat.Second, MachineFormat.First)]
     [InlineData(MachineFormat.Second, MachineFormat.Third)]
     [InlineData(MachineFormat.Third, MachineFormat.Second)]
-    public void State_travels_between_stores_of_both_formats(int receiversFormat, int giversFormat) => Rounds.Run(10, random =>
+    public void State_transfer_works_between_stores_of_different_formats(int receiversFormat, int giversFormat) => Rounds.Run(10, random =>
     {
         CommandGenerator generator = new(random.Fork("commands"));
         StoreCommand[][] log = [.. Enumerable.Range(0, 30).Select(batch =>

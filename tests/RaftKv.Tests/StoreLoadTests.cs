@@ -16,7 +16,7 @@ public sealed class StoreLoadTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_member_begins_with_the_state_and_settles_the_end_of_the_log_by_itself()
+    public async Task A_member_bootstraps_from_a_loaded_state_and_applies_the_rest_of_the_log()
     {
         using TemporaryFolder folder = new();
         KeyValueStoreOptions options = new() { DataDirectory = folder.Path };

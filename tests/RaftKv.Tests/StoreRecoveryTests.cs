@@ -16,7 +16,7 @@ public sealed class StoreRecoveryTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_forced_member_has_its_data_under_the_new_name_only()
+    public async Task After_ForceNewCluster_the_data_opens_only_under_the_new_cluster_ID()
     {
         using TemporaryFolder folder = new();
         await using (KeyValueStore store = await OpenAsync(folder.Path, "orders"))
@@ -32,7 +32,7 @@ public sealed class StoreRecoveryTests
     }
 
     [Fact]
-    public async Task Members_restored_from_one_backup_agree_and_their_revisions_are_above_all_that_were_seen()
+    public async Task Members_restored_from_one_backup_agree_and_start_above_all_earlier_revisions()
     {
         using TemporaryFolder folder = new();
         using MemoryStream backup = new();
@@ -77,7 +77,7 @@ public sealed class StoreRecoveryTests
     }
 
     [Fact]
-    public async Task Without_a_bump_history_and_hash_are_those_of_the_backup()
+    public async Task A_restore_without_a_revision_bump_keeps_the_history_and_hash_of_the_backup()
     {
         using TemporaryFolder folder = new();
         using MemoryStream backup = new();
@@ -101,7 +101,7 @@ public sealed class StoreRecoveryTests
     }
 
     [Fact]
-    public async Task A_damaged_or_incomplete_backup_is_refused_and_a_sound_one_may_follow()
+    public async Task A_damaged_or_incomplete_backup_is_rejected_and_the_restore_can_be_retried()
     {
         using TemporaryFolder folder = new();
         byte[] sound = await BackupAsync(folder);
@@ -123,7 +123,7 @@ public sealed class StoreRecoveryTests
     }
 
     [Fact]
-    public async Task A_directory_that_is_not_empty_is_left_alone()
+    public async Task A_restore_into_a_nonempty_directory_is_rejected_and_changes_nothing()
     {
         using TemporaryFolder folder = new();
         byte[] sound = await BackupAsync(folder);
@@ -141,7 +141,7 @@ public sealed class StoreRecoveryTests
     }
 
     [Fact]
-    public async Task A_crash_at_any_operation_of_a_restore_leaves_no_member_or_a_whole_one()
+    public async Task A_crash_during_a_restore_leaves_either_no_member_or_a_complete_one()
     {
         using TemporaryFolder folder = new();
         byte[] sound = await BackupAsync(folder);

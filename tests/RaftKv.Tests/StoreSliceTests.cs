@@ -15,7 +15,7 @@ public sealed class StoreSliceTests
     private const int Leases = 1000;
 
     [Fact]
-    public void Members_whose_leases_differ_are_found_out_as_well_as_those_whose_keys_do()
+    public void Slice_digests_detect_differences_in_leases_as_well_as_in_keys()
     {
         List<byte[]> state = Digests(timeToLive: 5000, "1");
         Assert.Equal(state, Digests(timeToLive: 5000, "1"));
@@ -27,7 +27,7 @@ public sealed class StoreSliceTests
     [Theory]
     [InlineData(2)]
     [InlineData(5)]
-    public void Members_are_equal_however_the_log_came_in_batches(int size)
+    public void Slice_digests_do_not_depend_on_how_the_log_was_batched(int size)
     {
         List<Command> log = [];
         for (int entry = 1; entry <= 40; entry++)

@@ -13,7 +13,7 @@ public sealed class ThreeMembersTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact(Timeout = 900_000)]
-    public async Task Every_member_takes_writes_and_reads_what_another_was_told()
+    public async Task Every_member_accepts_writes_and_reads_the_writes_of_the_others()
     {
         await using Trio trio = await Trio.OpenAsync();
 
@@ -26,7 +26,7 @@ public sealed class ThreeMembersTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task A_watch_on_another_member_sees_every_revision_while_the_leader_goes_away()
+    public async Task A_watch_on_a_follower_sees_every_revision_across_a_leader_change()
     {
         const int Puts = 300;
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
@@ -45,7 +45,7 @@ public sealed class ThreeMembersTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task A_member_further_behind_than_the_log_gets_a_copy_of_the_store_and_its_watches_go_on()
+    public async Task A_member_that_is_behind_the_log_gets_a_snapshot_and_its_watches_miss_nothing()
     {
         const int Puts = 10_000;
         string value = new('v', 200);
@@ -71,7 +71,7 @@ public sealed class ThreeMembersTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task Leadership_moves_on_request_and_writes_go_on_through_every_member()
+    public async Task After_a_leadership_transfer_every_member_accepts_writes()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
 
@@ -83,7 +83,7 @@ public sealed class ThreeMembersTests
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task A_member_that_was_away_catches_up_and_has_the_same_hash()
+    public async Task A_restarted_member_catches_up_and_has_the_same_hash()
     {
         await using Trio trio = await Trio.OpenAsync();
         await trio.Stores[0].PutAsync("before", "1", cancellationToken: Cancel);

@@ -25,7 +25,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Two_empty_members_wait_and_name_the_survivor_even_if_it_no_longer_counts_them_as_members(bool wereRemoved)
+    public async Task Two_empty_members_wait_and_name_the_survivor_even_if_it_has_removed_them(bool wereRemoved)
     {
         await FoundAsync(1, 2, 3);
         await _stores[1].PutAsync("key", "value");
@@ -46,7 +46,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Two_empty_members_found_nothing_beside_a_survivor_that_was_recovered_under_a_new_name()
+    public async Task Two_empty_members_do_not_bootstrap_beside_a_survivor_recovered_under_a_new_name()
     {
         await FoundAsync(1, 2, 3);
         await EmptyAsync(2, 3);
@@ -62,7 +62,7 @@ public sealed class TwoClustersTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_empty_member_with_a_wrong_name_keeps_nobody_from_founding()
+    public async Task An_empty_member_with_a_wrong_cluster_name_does_not_block_the_bootstrap()
     {
         _names[1] = "mistyped";
         await OpenAsync(1);

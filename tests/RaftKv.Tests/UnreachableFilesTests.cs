@@ -6,7 +6,7 @@ namespace RaftKv.Tests;
 public sealed class UnreachableFilesTests
 {
     [Fact]
-    public async Task Whichever_file_cannot_be_looked_up_the_store_is_refused_and_opens_whole_afterwards()
+    public async Task A_failed_lookup_of_any_file_fails_the_open_and_loses_no_data()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "A link to itself is an error of each look-up on Unix only.");
         using TemporaryFolder folder = new();

@@ -31,7 +31,7 @@ public sealed class WitnessTests
     }
 
     [Fact]
-    public void A_watch_that_waits_while_its_member_becomes_a_witness_is_refused()
+    public void A_pending_watch_fails_when_its_member_becomes_a_witness()
     {
         KeyValueStore store = _world.Store(_witness);
         ValueTask<WatchBatch> watch = store.WatchAsync(KeyRange.Single("never")).FirstAsync();

@@ -16,7 +16,7 @@ public sealed class BackupFormatTests
     private const string Golden = "0123456789abcdef-20260301T120000250Z-4-6-00000000abcd-000000001234.changes";
 
     [Fact]
-    public void The_bytes_of_a_file_of_changes_are_the_golden_ones()
+    public void A_changes_file_matches_the_golden_bytes()
     {
         byte[] file = [.. BackupFrames.Write(BackupName.Parse(Golden)!, [Entries()]).SelectMany(piece => piece.ToArray())];
         string command = Convert.ToHexString(CommandCodec.Write(new LoadCommand("source"u8.ToArray(), 300, new byte[] { 1, 2 })).Span);
@@ -28,7 +28,7 @@ public sealed class BackupFormatTests
     }
 
     [Fact]
-    public void Every_cut_and_every_changed_byte_is_seen_and_so_is_another_name()
+    public void Any_truncation_changed_byte_or_wrong_name_of_a_file_is_detected()
     {
         byte[] file = Convert.FromHexString(File.ReadAllLines(PathOf("Changes.golden.txt"))[0]);
         BackupName name = BackupName.Parse(Golden)!;
@@ -44,7 +44,7 @@ public sealed class BackupFormatTests
     }
 
     [Fact]
-    public void No_bytes_in_the_log_make_a_member_fail_and_a_store_with_a_key_takes_none()
+    public void A_corrupt_load_command_never_throws_and_a_nonempty_store_rejects_any_load()
     {
         using MvccStore store = MvccStore.Open(new MemoryDirectory(), new MvccOptions());
         SplittableRandom random = new(1);

@@ -10,7 +10,7 @@ public sealed class ExactStateTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_object_works_at_a_revision_inside_a_file(bool isDeletedLater)
+    public async Task An_object_works_after_a_restore_to_a_revision_in_the_middle_of_a_file(bool isDeletedLater)
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenSlowAsync();
@@ -31,7 +31,7 @@ public sealed class ExactStateTests
     }
 
     [Fact]
-    public async Task A_revision_has_the_users_that_were_saved_last_at_that_revision()
+    public async Task A_restored_revision_has_the_last_users_that_were_saved_at_that_revision()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -69,7 +69,7 @@ public sealed class ExactStateTests
     }
 
     [Fact]
-    public async Task A_revision_whose_users_are_unknown_is_refused_and_leaves_no_directory()
+    public async Task Restoring_a_revision_whose_users_are_unknown_fails_and_leaves_no_directory()
     {
         await using Site site = new();
         string directory = site.NewDirectory();

@@ -9,7 +9,7 @@ public sealed class FoundingRestoreTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Founders_get_one_state_although_each_is_told_another_revision(bool byPeers)
+    public async Task Initial_members_restore_one_state_even_if_each_is_given_a_different_revision(bool byPeers)
     {
         await using Site site = new();
         KeyValueStore old = await FillAsync(site, 3);
@@ -25,7 +25,7 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
-    public async Task The_setting_changes_nothing_at_a_restart_or_for_a_member_that_lost_its_disk()
+    public async Task The_Restore_setting_is_ignored_at_a_restart_and_by_a_member_that_lost_its_disk()
     {
         await using Site site = new();
         await FillAsync(site, 1);
@@ -45,7 +45,7 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
-    public async Task A_store_that_was_written_to_before_the_setting_was_given_warns_that_it_ignores_it()
+    public async Task A_store_with_existing_data_warns_that_it_ignores_the_Restore_setting()
     {
         await using Site site = new();
         await FillAsync(site, 1);
@@ -62,7 +62,7 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
-    public async Task A_restore_that_was_interrupted_serves_nothing_and_goes_on_with_the_state_that_it_began()
+    public async Task An_interrupted_restore_serves_nothing_and_resumes_with_the_same_backup()
     {
         await using Site site = new();
         KeyValueStore old = await FillAsync(site, 40);
@@ -89,7 +89,7 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
-    public async Task The_next_leader_goes_on_with_a_restore_whose_leader_is_gone()
+    public async Task A_new_leader_resumes_the_restore_of_a_stopped_leader()
     {
         await using Site site = new();
         KeyValueStore old = await FillAsync(site, 8);
@@ -112,7 +112,7 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
-    public async Task Without_a_backup_no_empty_cluster_begins()
+    public async Task A_restore_without_a_backup_fails_instead_of_bootstrapping_an_empty_cluster()
     {
         await using Site site = new();
 

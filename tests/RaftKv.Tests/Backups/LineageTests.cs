@@ -11,7 +11,7 @@ public sealed class LineageTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_drill_is_never_taken_for_the_successor_of_an_idle_cluster(bool hasSameName)
+    public async Task A_restore_drill_is_never_mistaken_for_the_successor_of_an_idle_cluster(bool hasSameName)
     {
         await using Site site = new();
         KeyValueStore production = await site.OpenAsync(site.Backup);
@@ -42,7 +42,7 @@ public sealed class LineageTests
     [InlineData(3, 1, 1)]
     [InlineData(1, 2, 5)]
     [InlineData(1, 1, 0)]
-    public async Task After_a_directory_was_put_back_the_live_branch_is_restored(int abandonedFiles, int writesPerFile, int liveWrites)
+    public async Task After_a_data_directory_is_rolled_back_a_restore_picks_the_live_branch(int abandonedFiles, int writesPerFile, int liveWrites)
     {
         await using Site site = new();
         (string directory, string copy) = (site.NewDirectory(), site.NewDirectory());
@@ -63,7 +63,7 @@ public sealed class LineageTests
     }
 
     [Fact]
-    public void Two_branches_that_an_earlier_build_wrote_into_one_history_are_refused_by_name()
+    public void A_history_that_an_earlier_build_forked_is_rejected_and_both_branches_are_named()
     {
         MemoryTarget target = new();
         Add(target, new(1, DateTimeOffset.UnixEpoch, 0, 1, 1, 0), "");

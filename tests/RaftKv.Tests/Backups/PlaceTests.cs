@@ -11,7 +11,7 @@ public sealed class PlaceTests
     [InlineData("gs://key:SECRET@bucket", "is a URL or a remote location")]
     [InlineData("gs://key:a SECRET@bucket", "is a URL or a remote location")]
     [InlineData("AccountName=a;AccountKey=SECRET", "is a connection string")]
-    public void A_URL_without_its_package_gets_one_error_without_its_secret(string url, string expected)
+    public void A_URL_whose_package_is_missing_gets_one_error_without_its_secret(string url, string expected)
     {
         KeyValueStoreOptions[] both =
             [new() { DataDirectory = "data", Backup = new() { Folder = url } }, new() { DataDirectory = "data", Restore = new() { Folder = url } }];

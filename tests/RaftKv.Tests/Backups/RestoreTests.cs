@@ -10,7 +10,7 @@ namespace RaftKv.Tests.Backups;
 public sealed class RestoreTests
 {
     [Fact]
-    public async Task Any_revision_comes_back_as_the_store_had_it()
+    public async Task Any_revision_is_restored_with_its_exact_content()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup with { FullInterval = TimeSpan.FromMilliseconds(150), Keep = 1000 });
@@ -38,7 +38,7 @@ public sealed class RestoreTests
     }
 
     [Fact]
-    public async Task A_time_gives_the_last_state_that_was_saved_by_then()
+    public async Task A_restore_by_time_picks_the_last_state_saved_before_that_time()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -58,7 +58,7 @@ public sealed class RestoreTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Leases_come_back_and_end_and_records_come_back(bool isBySetting)
+    public async Task Leases_and_records_are_restored_and_restored_leases_can_be_revoked(bool isBySetting)
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -109,7 +109,7 @@ public sealed class RestoreTests
     }
 
     [Fact]
-    public async Task Revisions_and_fencing_tokens_rise_from_restore_to_restore_in_one_folder()
+    public async Task Revisions_and_fencing_tokens_increase_across_repeated_restores_from_one_folder()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -139,7 +139,7 @@ public sealed class RestoreTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Two_clusters_in_one_folder_leave_each_other_alone_and_the_restore_asks_which(bool isClone)
+    public async Task Two_clusters_can_share_a_folder_and_a_restore_must_then_specify_the_history(bool isClone)
     {
         await using Site site = new();
         KeyValueStore first = await site.OpenAsync(site.Backup);
@@ -161,7 +161,7 @@ public sealed class RestoreTests
     [InlineData("cut", "is cut off")]
     [InlineData("changed", "is damaged")]
     [InlineData("deleted", "lacks the file")]
-    public async Task A_bad_file_is_named_with_the_last_state_that_can_be_restored(string harm, string said)
+    public async Task A_damaged_file_is_reported_with_the_last_restorable_revision(string harm, string said)
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -188,7 +188,7 @@ public sealed class RestoreTests
     }
 
     [Fact]
-    public async Task A_damaged_full_backup_is_passed_over_for_the_one_before_and_more_changes()
+    public async Task A_restore_skips_a_damaged_full_backup_and_uses_the_previous_one()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup with { FullInterval = TimeSpan.FromMilliseconds(10) });

@@ -28,7 +28,7 @@ public sealed class RetentionTests
     }
 
     [Fact]
-    public async Task A_time_is_refused_if_a_clock_that_was_behind_would_give_a_later_state()
+    public async Task A_restore_by_time_is_rejected_if_a_slow_clock_would_select_a_later_state()
     {
         await using Site site = new();
         WallClock clock = new();
@@ -46,7 +46,7 @@ public sealed class RetentionTests
     }
 
     [Fact]
-    public async Task Compactions_by_hand_do_not_shorten_the_restore_window()
+    public async Task Manual_compactions_do_not_shorten_the_restore_window()
     {
         await using Site site = new();
         string directory = site.NewDirectory();
@@ -72,7 +72,7 @@ public sealed class RetentionTests
     [InlineData("1 2 2 0 3", "1")]
     [InlineData("1 2 3 4 0", "1")]
     [InlineData("0 3 0 0 0", "")]
-    public void Two_planned_generations_are_kept_with_all_that_follows_them(string generations, string deleted)
+    public void Two_scheduled_generations_are_kept_with_all_later_files(string generations, string deleted)
     {
         IEnumerable<BackupName> outdated = Outdated(generations.Split(' ').Select(long.Parse), recordedGeneration: 3);
 

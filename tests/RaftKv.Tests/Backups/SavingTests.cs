@@ -8,7 +8,7 @@ namespace RaftKv.Tests.Backups;
 public sealed class SavingTests
 {
     [Fact]
-    public async Task An_idle_store_writes_no_file_and_its_files_are_for_the_owner_only()
+    public async Task An_idle_store_writes_no_backup_files_and_existing_files_are_private_to_their_owner()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -59,7 +59,7 @@ public sealed class SavingTests
     [Long]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_leader_that_stops_after_its_quorum_warns_only_if_it_cannot_save(bool targetFails)
+    public async Task A_leader_that_stops_after_its_followers_warns_only_if_its_last_backup_fails(bool targetFails)
     {
         await using Site site = new();
         MemoryTarget target = new();
@@ -98,7 +98,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task A_truncated_file_is_found_in_a_target_whose_streams_cannot_seek()
+    public async Task A_truncated_file_is_detected_in_a_target_whose_streams_cannot_seek()
     {
         await using Site site = new();
         MemoryTarget target = new() { CanSeek = false };
@@ -118,7 +118,7 @@ public sealed class SavingTests
     [InlineData(1, 1, 15.6, 2000)]
     [InlineData(2, 1, 1.0, 1000)]
     [InlineData(2, 30, 1.0, 50_000)]
-    public void A_job_rests_on_a_single_processor_and_after_slow_steps_however_coarse_the_timer_is(
+    public void A_backup_pauses_on_a_single_CPU_and_after_slow_steps_regardless_of_timer_resolution(
         int processors, int stepMilliseconds, double timerMilliseconds, int totalMilliseconds)
     {
         ManualTime time = new();
@@ -136,7 +136,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task Only_so_many_full_backups_are_kept_with_the_changes_since_and_other_files_stay()
+    public async Task Retention_deletes_old_full_backups_and_their_changes_but_not_unrelated_files()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup with { FullInterval = TimeSpan.FromMilliseconds(10), Keep = 2 });
@@ -173,7 +173,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task A_compaction_that_outruns_the_backups_is_told_and_followed_by_a_full_one()
+    public async Task Compacting_unsaved_revisions_is_logged_and_triggers_a_full_backup()
     {
         await using Site site = new();
         string directory = site.NewDirectory();
@@ -196,7 +196,7 @@ public sealed class SavingTests
     [InlineData("*-1-2-*.changes", false, "lacks files")]
     [InlineData("*-1-2-*.changes", true, "is cut off")]
     [InlineData("*.full", true, "is cut off")]
-    public async Task A_file_that_vanishes_or_is_cut_later_is_told_and_followed_by_a_full_backup(string pattern, bool isCut, string said)
+    public async Task A_deleted_or_truncated_backup_file_is_logged_and_triggers_a_full_backup(string pattern, bool isCut, string said)
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -222,7 +222,7 @@ public sealed class SavingTests
     [InlineData("full", "No space left")]
     [InlineData("hanging", "made no progress")]
     [InlineData("garbling", "was read back")]
-    public async Task A_target_that_fails_is_told_and_stops_neither_writes_nor_compaction_and_is_used_again_once_it_works(string harm, string said)
+    public async Task A_failing_target_is_reported_and_retried_without_blocking_writes_or_compaction(string harm, string said)
     {
         await using Site site = new();
         MemoryTarget target = new();
@@ -252,7 +252,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task A_folder_that_was_deleted_is_filled_again()
+    public async Task A_deleted_backup_folder_is_recreated_with_a_complete_backup()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);
@@ -266,7 +266,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task Changes_are_saved_while_a_full_backup_takes_its_time()
+    public async Task Changes_are_saved_while_a_full_backup_is_in_progress()
     {
         await using Site site = new();
         MemoryTarget target = new();
@@ -301,7 +301,7 @@ public sealed class SavingTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task The_next_leader_goes_on_in_a_shared_folder_and_begins_anew_in_its_own(bool isShared)
+    public async Task A_new_leader_continues_the_chain_in_a_shared_folder_and_starts_a_new_one_in_its_own_folder(bool isShared)
     {
         await using Site site = new();
         Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();
@@ -325,7 +325,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public void What_a_deposed_leader_still_writes_is_a_branch_that_is_neither_mixed_in_nor_taken_for_the_newest()
+    public void A_restore_ignores_the_late_files_of_a_deposed_leader()
     {
         static BackupName File(int second, long from, long to, long id, long parent) =>
             new(1, DateTimeOffset.UnixEpoch.AddSeconds(second), from, to, id, parent);

@@ -28,7 +28,7 @@ public sealed class AnswerSizeTests : IDisposable
     private long _index;
 
     [Fact]
-    public void What_is_worked_out_ahead_is_the_size_of_the_answer() => Rounds.Run(300, random =>
+    public void The_predicted_response_size_equals_the_actual_size() => Rounds.Run(300, random =>
     {
         using KeyValueStateMachine machine = new(new SimulatedDisk(random.Fork("disk")).Root, Options);
         CommandGenerator generator = new(random);
@@ -48,7 +48,7 @@ public sealed class AnswerSizeTests : IDisposable
     });
 
     [Fact]
-    public void Nothing_is_read_for_an_answer_that_nobody_waits_for()
+    public void No_values_are_read_for_a_response_that_no_caller_awaits()
     {
         PutValues();
         long before = GC.GetAllocatedBytesForCurrentThread();
@@ -61,7 +61,7 @@ public sealed class AnswerSizeTests : IDisposable
     }
 
     [Fact]
-    public void In_the_first_format_a_command_applies_whose_answer_is_too_large_to_be_given()
+    public void In_the_first_format_a_command_is_applied_even_if_its_response_is_too_large()
     {
         PutValues();
 
@@ -74,7 +74,7 @@ public sealed class AnswerSizeTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void From_the_second_format_on_it_changes_nothing_on_any_member(bool isAwaited)
+    public void From_the_second_format_a_command_with_an_oversized_response_changes_nothing(bool isAwaited)
     {
         PutValues();
         long revision = _machine.Store.Revision;
@@ -87,7 +87,7 @@ public sealed class AnswerSizeTests : IDisposable
     }
 
     [Fact]
-    public async Task Whoever_asked_is_told_that_nothing_was_written()
+    public async Task A_transaction_with_an_oversized_response_fails_as_not_applied()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.WaitForLeaderAsync();
@@ -104,7 +104,7 @@ public sealed class AnswerSizeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_request_that_no_array_could_hold_is_refused_like_any_other_that_is_too_large()
+    public async Task A_request_larger_than_the_maximum_array_size_is_rejected_as_too_large()
     {
         await using OneMember member = await OneMember.OpenAsync();
         byte[] value = new byte[64 * 1024 * 1024];

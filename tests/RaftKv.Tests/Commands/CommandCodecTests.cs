@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Commands;
 public sealed class CommandCodecTests
 {
     [Fact]
-    public void What_is_written_is_read_back() => Rounds.Run(2000, random =>
+    public void A_command_round_trips_through_the_codec() => Rounds.Run(2000, random =>
     {
         StoreCommand command = new CommandGenerator(random).Command();
 
@@ -21,7 +21,7 @@ public sealed class CommandCodecTests
     });
 
     [Fact]
-    public void Every_proper_prefix_is_refused() => Rounds.Run(200, random =>
+    public void Every_truncated_command_is_rejected() => Rounds.Run(200, random =>
     {
         ReadOnlyMemory<byte> bytes = CommandCodec.Write(new CommandGenerator(random).Command());
         for (int length = 0; length < bytes.Length; length++)
@@ -29,7 +29,7 @@ public sealed class CommandCodecTests
     });
 
     [Fact]
-    public void A_byte_too_many_is_refused() => Rounds.Run(200, random =>
+    public void A_command_with_a_trailing_byte_is_rejected() => Rounds.Run(200, random =>
     {
         byte[] bytes = [.. CommandCodec.Write(new CommandGenerator(random).Command()).Span, (byte)random.Next(256)];
 
@@ -47,7 +47,7 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void A_format_that_is_not_active_is_refused_as_by_a_build_that_does_not_speak_it()
+    public void A_command_in_an_inactive_format_is_rejected()
     {
         byte[] bytes = CommandCodec.Write(new CompactCommand(7)).ToArray();
         bytes[0] = MachineFormat.Second;
@@ -57,11 +57,11 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void What_the_first_format_has_is_written_in_it() => Rounds.Run(200, random =>
+    public void Commands_that_exist_in_the_first_format_are_written_in_that_format() => Rounds.Run(200, random =>
         Assert.Equal(MachineFormat.First, CommandCodec.Write(new CommandGenerator(random).Command()).Span[0]));
 
     [Fact]
-    public void A_flipped_bit_never_throws() => Rounds.Run(2000, random =>
+    public void Decoding_a_command_with_a_flipped_bit_never_throws() => Rounds.Run(2000, random =>
     {
         byte[] bytes = CommandCodec.Write(new CommandGenerator(random).Command()).ToArray();
         bytes[random.Next(bytes.Length)] ^= (byte)(1 << random.Next(8));
@@ -74,7 +74,7 @@ public sealed class CommandCodecTests
     });
 
     [Fact]
-    public void Any_bytes_at_all_never_throw() =>
+    public void Decoding_random_bytes_never_throws() =>
         Prop.ForAll<byte[]>(noise =>
         {
             byte[] bytes = [MachineFormat.First, .. noise];
@@ -83,7 +83,7 @@ public sealed class CommandCodecTests
         }).Check(Config.QuickThrowOnFailure.WithMaxTest(Seeds.QuickRounds(5000)));
 
     [Fact]
-    public void A_range_or_an_empty_key_is_no_command_of_its_own()
+    public void A_standalone_range_or_an_empty_key_is_rejected_as_a_command()
     {
         ReadOnlyMemory<byte> range = CommandCodec.Write(new OperationCommand(Operation.Get("k")));
         ReadOnlyMemory<byte> empty = CommandCodec.Write(new OperationCommand(Operation.Put("", "v")));
@@ -93,7 +93,7 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void Nesting_beyond_the_bound_is_refused_instead_of_overflowing_the_stack()
+    public void Nesting_beyond_the_limit_is_rejected_instead_of_overflowing_the_stack()
     {
         Transaction transaction = Transaction.When();
         for (int depth = 0; depth < CommandCodec.DepthMax + 1; depth++)
@@ -105,7 +105,7 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void A_large_count_alone_takes_no_memory()
+    public void A_large_count_without_its_items_allocates_little_memory()
     {
         byte[] bytes = new byte[1 << 20];
         byte[] head = [MachineFormat.First, 4, 0xFF, 0xFF, 0x03];     // a transaction of 65,535 comparisons, none of which is there

@@ -31,7 +31,7 @@ public sealed class CommandGoldenTests
     ];
 
     [Fact]
-    public void The_bytes_of_every_command_are_the_golden_ones()
+    public void Every_command_encodes_to_its_golden_bytes()
     {
         StringBuilder text = new();
         foreach (StoreCommand command in Samples)
@@ -42,7 +42,7 @@ public sealed class CommandGoldenTests
     }
 
     [Fact]
-    public void The_golden_bytes_are_read_as_what_they_were()
+    public void The_golden_bytes_decode_to_the_original_commands()
     {
         string[] golden = File.ReadAllLines(GoldenPath());
         Assert.Equal(Samples.Length, golden.Length);

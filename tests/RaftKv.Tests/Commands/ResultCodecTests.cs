@@ -12,7 +12,7 @@ namespace RaftKv.Tests.Commands;
 public sealed class ResultCodecTests
 {
     [Fact]
-    public void What_is_written_is_read_back() => Rounds.Run(2000, random =>
+    public void A_result_round_trips_through_the_codec() => Rounds.Run(2000, random =>
     {
         StoreResult result = Result(random);
 
@@ -22,7 +22,7 @@ public sealed class ResultCodecTests
     });
 
     [Fact]
-    public void Every_proper_prefix_is_refused() => Rounds.Run(200, random =>
+    public void Every_truncated_result_is_rejected() => Rounds.Run(200, random =>
     {
         ReadOnlyMemory<byte> bytes = ResultCodec.Write(Result(random));
         for (int length = 0; length < bytes.Length; length++)
@@ -30,7 +30,7 @@ public sealed class ResultCodecTests
     });
 
     [Fact]
-    public void Any_bytes_at_all_never_throw() =>
+    public void Decoding_random_bytes_never_throws() =>
         Prop.ForAll<byte[]>(noise =>
         {
             byte[] bytes = [ResultCodec.Version, 1, .. noise];

@@ -34,7 +34,7 @@ public sealed class SecondFormatTests
     ];
 
     [Fact]
-    public void What_is_written_is_read_back_and_is_no_command_before_the_format_is_active()
+    public void Second_format_commands_round_trip_and_are_rejected_before_that_format_is_active()
     {
         foreach (StoreCommand command in _commands)
         {
@@ -48,7 +48,7 @@ public sealed class SecondFormatTests
     }
 
     [Fact]
-    public void Bytes_that_are_cut_or_damaged_never_throw() => Rounds.Run(2000, random =>
+    public void Decoding_truncated_or_corrupt_bytes_never_throws() => Rounds.Run(2000, random =>
     {
         byte[] bytes = CommandCodec.Write(_commands[random.Next(_commands.Length)]).ToArray();
         int length = random.Next(bytes.Length);

@@ -7,7 +7,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class CallersThreadTests
 {
     [Fact]
-    public async Task The_body_of_a_loop_runs_in_the_pool()
+    public async Task The_body_of_an_await_foreach_runs_on_the_thread_pool()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -26,7 +26,7 @@ public sealed class CallersThreadTests
     }
 
     [Fact]
-    public async Task So_it_does_in_every_later_round()
+    public async Task Later_iterations_of_an_await_foreach_also_run_on_the_thread_pool()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;

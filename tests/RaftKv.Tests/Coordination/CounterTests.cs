@@ -7,7 +7,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class CounterTests
 {
     [Fact]
-    public async Task Nothing_that_many_add_at_once_is_lost_and_nobody_gets_the_number_of_another()
+    public async Task Concurrent_additions_are_all_counted_and_return_distinct_values()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed[] processes = [new(member.Store), new(member.Store)];
@@ -22,7 +22,7 @@ public sealed class CounterTests
     }
 
     [Fact]
-    public async Task Amounts_may_be_negative_and_a_counter_begins_at_nothing()
+    public async Task A_counter_starts_at_zero_and_accepts_negative_amounts()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Counters counters = member.Store.Counters;
@@ -33,7 +33,7 @@ public sealed class CounterTests
     }
 
     [Fact]
-    public async Task What_is_too_large_or_no_number_is_refused_and_stays()
+    public async Task An_overflow_or_a_nonnumeric_value_throws_and_leaves_the_key_unchanged()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;

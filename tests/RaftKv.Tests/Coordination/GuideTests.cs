@@ -48,7 +48,7 @@ public sealed partial class GuideTests
 
     [Theory]
     [MemberData(nameof(Titles))]
-    public async Task Every_example_of_the_page_prints_what_the_page_says(string path, string title)
+    public async Task Every_example_of_a_guide_prints_the_documented_output(string path, string title)
     {
         (string beginning, IReadOnlyList<Example> examples) = Read(path);
         Example example = examples.Single(example => example.Title == title);

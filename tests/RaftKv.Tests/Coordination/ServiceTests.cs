@@ -8,7 +8,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class ServiceTests
 {
     [Fact]
-    public async Task Others_see_who_offers_a_service_and_each_change()
+    public async Task An_observer_sees_the_instances_of_a_service_and_each_change()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Services services = member.Store.Services;
@@ -29,7 +29,7 @@ public sealed class ServiceTests
     }
 
     [Fact]
-    public async Task An_instance_that_was_taken_for_dead_offers_its_service_again()
+    public async Task An_instance_whose_lease_expired_registers_again()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);

@@ -14,7 +14,7 @@ public sealed class AlarmTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_full_store_takes_what_makes_room_and_then_puts_again()
+    public async Task A_full_store_accepts_deletes_and_compactions_and_then_puts_again()
     {
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: BytesMax);
         KeyValueStore store = member.Store;
@@ -42,7 +42,7 @@ public sealed class AlarmTests
     }
 
     [Fact]
-    public async Task An_alarm_that_was_raised_by_hand_stays_until_it_is_ended_also_when_the_store_is_opened_again()
+    public async Task A_manually_raised_alarm_survives_a_restart_and_lasts_until_it_is_cleared()
     {
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         await using (OneMember first = await OneMember.OpenAsync(disk))
@@ -65,7 +65,7 @@ public sealed class AlarmTests
     }
 
     [Fact]
-    public async Task An_alarm_of_the_leader_stays_until_it_is_ended_where_that_is_asked_for()
+    public async Task With_AlarmsStay_an_automatic_alarm_does_not_clear_itself()
     {
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         await using KeyValueStore store = await KeyValueStore.OpenAsync(

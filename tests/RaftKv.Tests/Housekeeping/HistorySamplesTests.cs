@@ -6,7 +6,7 @@ namespace RaftKv.Tests.Housekeeping;
 public sealed class HistorySamplesTests
 {
     [Fact]
-    public void A_revision_is_old_once_it_was_there_for_the_whole_time_and_at_most_a_sixteenth_later()
+    public void A_revision_becomes_old_after_the_retention_time_and_at_most_a_sixteenth_later()
     {
         HistorySamples samples = new(TimeSpan.FromSeconds(160));
         for (int second = 0; second < 2000; second++)

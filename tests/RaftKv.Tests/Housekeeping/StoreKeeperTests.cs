@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Housekeeping;
 public sealed class StoreKeeperTests
 {
     [Fact]
-    public void As_much_history_is_kept_as_was_asked_for_and_an_eighth_more_at_most()
+    public void The_history_keeps_the_configured_revisions_and_at_most_an_eighth_more()
     {
         const int Kept = 16;
         StoreWorld world = new(1, options: new KeyValueStoreOptions { HistoryRevisionsMax = Kept });
@@ -24,7 +24,7 @@ public sealed class StoreKeeperTests
     }
 
     [Fact]
-    public void Compactions_keep_their_interval()
+    public void Compactions_run_no_more_often_than_their_interval()
     {
         StoreWorld world = new(1, options: new KeyValueStoreOptions { HistoryRevisionsMax = 4, CompactionInterval = TimeSpan.FromSeconds(30) });
         SimulatedNode leader = world.Cluster.Leader!;
@@ -40,7 +40,7 @@ public sealed class StoreKeeperTests
     }
 
     [Fact]
-    public void What_is_old_enough_is_given_up_also_by_another_leader()
+    public void Old_history_is_compacted_on_time_after_a_leader_change()
     {
         StoreWorld world = new(2, options: new KeyValueStoreOptions { HistoryTimeMax = TimeSpan.FromSeconds(32) });
         SimulatedNode leader = world.Cluster.Leader!;
@@ -57,7 +57,7 @@ public sealed class StoreKeeperTests
     }
 
     [Fact]
-    public void A_store_that_differs_without_a_majority_takes_no_puts_until_the_members_agree_again()
+    public void A_divergence_without_a_majority_blocks_puts_until_the_members_agree_again()
     {
         KeyValueStoreOptions options = new() { AttestationInterval = TimeSpan.FromSeconds(1) };
         StoreWorld world = new(3, options: options, members: 2, attestationTicks: 10);

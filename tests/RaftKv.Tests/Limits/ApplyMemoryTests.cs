@@ -26,7 +26,7 @@ public sealed class ApplyMemoryTests : IDisposable
     [Theory]
     [InlineData("revoke")]
     [InlineData("delete")]
-    public void Long_keys_are_deleted_and_compacted_a_few_at_a_time(string how)
+    public void Deleting_and_compacting_many_long_keys_uses_bounded_memory(string how)
     {
         const int Keys = 2000;
         Apply(new GrantLeaseCommand(Lease, 60_000));
@@ -57,7 +57,7 @@ public sealed class ApplyMemoryTests : IDisposable
     [Theory]
     [InlineData(SortBy.ModRevision)]
     [InlineData(SortBy.Key)]
-    public void A_sorted_range_reads_the_values_that_it_returns_and_a_bounded_number_more(SortBy order)
+    public void A_sorted_range_with_a_limit_reads_a_bounded_number_of_values(SortBy order)
     {
         for (int i = 0; i < 60; i++)
             Apply(Put($"k{i:D2}", Megabyte));
@@ -72,7 +72,7 @@ public sealed class ApplyMemoryTests : IDisposable
     }
 
     [Fact]
-    public void Values_that_are_not_held_are_sorted_all_the_same()
+    public void Sorting_by_value_works_when_the_values_do_not_fit_in_memory()
     {
         for (int i = 0; i < 24; i++)
             Apply(new OperationCommand(Operation.Put(Encoding.UTF8.GetBytes($"k{i:D2}"), Enumerable.Repeat((byte)(i * 7 % 24), Megabyte).ToArray())));
@@ -84,7 +84,7 @@ public sealed class ApplyMemoryTests : IDisposable
     }
 
     [Fact]
-    public void A_batch_builds_large_answers_up_to_its_bound_and_applies_all_commands()
+    public void A_batch_applies_all_commands_but_builds_responses_only_up_to_its_size_limit()
     {
         Apply(Put("k", Megabyte));
         _machine.AnswerBytesMax = 3 * Megabyte;

@@ -19,7 +19,7 @@ public sealed class HistoryBytesTests
     [InlineData(2, 200)]
     [InlineData(4, 200)]
     [InlineData(4, 5000)]
-    public void What_is_measured_is_about_what_a_compaction_frees(int format, int valueBytes)
+    public void The_measured_history_size_approximates_what_a_compaction_frees(int format, int valueBytes)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
         Write(store, batch => batch.RaiseFormat(format));
@@ -38,7 +38,7 @@ public sealed class HistoryBytesTests
     }
 
     [Fact]
-    public void The_newest_revisions_that_fit_are_kept_also_by_another_leader()
+    public void The_history_stays_within_HistoryBytesMax_after_a_leader_change()
     {
         const int ValueBytes = 32 * 1024;
         StoreWorld world = new(1, options: new KeyValueStoreOptions { HistoryBytesMax = Megabyte });
@@ -59,7 +59,7 @@ public sealed class HistoryBytesTests
     }
 
     [Fact]
-    public async Task A_history_that_dwarfs_the_data_is_told_once_with_the_setting_until_it_is_compacted()
+    public async Task An_oversized_history_is_logged_once_and_the_warning_lasts_until_compaction()
     {
         LineLogger log = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
@@ -84,7 +84,7 @@ public sealed class HistoryBytesTests
     [InlineData("founded by peers", true)]
     [InlineData("grown", false)]
     [InlineData("grown, and the first member has left", false)]
-    public async Task Only_a_cluster_that_peers_founded_is_bounded_by_default(string story, bool isBounded)
+    public async Task Only_a_cluster_bootstrapped_through_Peers_has_a_default_history_bound(string story, bool isBounded)
     {
         using TemporaryFolder folder = new();
         IPEndPoint address = FreePorts.Pick(1)[0];

@@ -13,7 +13,7 @@ public sealed class LogSpaceTests
 
     [Long]
     [Fact]
-    public async Task One_large_key_is_overwritten_and_compacted_for_as_long_as_one_likes()
+    public async Task Overwriting_and_compacting_one_large_key_never_fills_the_disk()
     {
         // A disk of 400 MB, the default sizes and values of 1 MiB, all divided by eight.
         SimulatedDisk disk = new(new SplittableRandom(1)) { CapacityBytes = 50_000_000 };

@@ -15,7 +15,7 @@ public sealed class MemoryBudgetTests
     [InlineData(96)]
     [InlineData(192)]
     [InlineData(8192)]
-    public void The_parts_add_up_to_about_the_budget(long megabytes)
+    public void The_memory_shares_add_up_to_about_the_budget(long megabytes)
     {
         KeyValueStoreOptions options = new() { DataDirectory = "unused", MemoryBudgetBytes = megabytes * Megabyte };
         StoreMemory parts = options.DivideMemory();
@@ -26,7 +26,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void A_part_that_was_set_stays_and_a_large_budget_leaves_the_defaults()
+    public void An_explicit_memory_setting_is_kept_and_a_large_budget_keeps_the_defaults()
     {
         KeyValueStoreOptions usual = new() { MemoryBudgetBytes = 1024 * Megabyte };
 
@@ -37,7 +37,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void Large_writes_beyond_their_part_are_refused_before_they_are_copied()
+    public void Large_writes_beyond_the_request_budget_are_rejected_before_they_are_copied()
     {
         StoreWorld world = new(1, options: new KeyValueStoreOptions { MemoryBudgetBytes = 64 * Megabyte });
         KeyValueStore store = world.Store(world.Cluster.Leader!);
@@ -53,7 +53,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_range_in_parts_is_the_range_whatever_happens_meanwhile()
+    public async Task A_range_read_in_parts_equals_the_whole_range_despite_concurrent_writes()
     {
         SplittableRandom random = new(3);
         await using OneMember member = await OneMember.OpenAsync();
@@ -89,7 +89,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public async Task A_range_that_is_open_does_not_keep_the_store_from_closing()
+    public async Task An_open_range_reader_does_not_block_closing_the_store()
     {
         OneMember member = await OneMember.OpenAsync(new SimulatedDisk(new SplittableRandom(1)));
         await member.PutAsync("a", "b");
@@ -103,7 +103,7 @@ public sealed class MemoryBudgetTests
     [Theory]
     [InlineData(SortBy.Key)]
     [InlineData(SortBy.ModRevision)]
-    public async Task A_read_with_a_bound_gives_all_or_nothing(SortBy order)
+    public async Task A_read_with_a_size_limit_returns_everything_or_nothing(SortBy order)
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "b", "c");

@@ -14,7 +14,7 @@ public sealed class UnhandledExceptionTests
     [Theory]
     [InlineData("timer")]
     [InlineData("thread")]
-    public async Task An_exception_stops_the_member(string where)
+    public async Task An_unhandled_exception_on_a_timer_or_thread_stops_the_member(string where)
     {
         KeyValueStoreOptions options = new() { Storage = new SimulatedDisk(new SplittableRandom(1)).Root };
         KeyValueStateMachine? machine = null;
@@ -32,7 +32,7 @@ public sealed class UnhandledExceptionTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task An_exception_on_a_timer_of_the_store_stops_the_member_however_it_was_opened(bool isPrepared)
+    public async Task An_exception_on_a_store_timer_stops_the_member_whether_it_was_prepared_or_opened(bool isPrepared)
     {
         KeyValueStoreOptions options = new() { Storage = new SimulatedDisk(new SplittableRandom(1)).Root };
         await using KeyValueStore store = isPrepared ? KeyValueStore.Prepare(options) : await KeyValueStore.OpenAsync(options);
@@ -45,7 +45,7 @@ public sealed class UnhandledExceptionTests
     }
 
     [Fact]
-    public async Task A_timer_of_a_store_that_is_not_open_yet_is_logged()
+    public async Task A_timer_exception_before_the_store_is_open_is_logged()
     {
         LineLogger log = new();
         await using KeyValueStore store = KeyValueStore.Prepare(new KeyValueStoreOptions { DataDirectory = "unused", LoggerFactory = log });

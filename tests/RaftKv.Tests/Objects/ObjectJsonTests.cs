@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Objects;
 public sealed partial class ObjectJsonTests
 {
     [Fact]
-    public async Task Members_that_json_would_lose_are_named_when_the_object_is_opened()
+    public async Task Opening_an_object_fails_and_lists_the_members_that_JSON_would_lose()
     {
         await using OneMember member = await OneMember.OpenAsync();
 
@@ -32,7 +32,7 @@ public sealed partial class ObjectJsonTests
     }
 
     [Fact]
-    public async Task Usual_ways_to_write_a_state_come_back_whole()
+    public async Task Common_state_shapes_survive_a_snapshot()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Sound> sound = member.Store.OpenObject<Sound, Types>("sound");
@@ -50,7 +50,7 @@ public sealed partial class ObjectJsonTests
     [Theory]
     [InlineData(true, "A Circle would come back as a Shape")]
     [InlineData(false, "Sound.Stack with another value. It reverses a stack")]
-    public async Task A_state_that_would_come_back_changed_gets_no_snapshot(bool isDerived, string reason)
+    public async Task A_state_that_would_not_round_trip_gets_no_snapshot(bool isDerived, string reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Sound> sound = member.Store.OpenObject<Sound, Types>("sound");
@@ -62,7 +62,7 @@ public sealed partial class ObjectJsonTests
     }
 
     [Fact]
-    public async Task A_comparer_that_the_first_state_would_lose_is_named_when_the_object_is_opened()
+    public async Task Opening_an_object_fails_if_JSON_would_lose_a_comparer_of_the_initial_state()
     {
         await using OneMember member = await OneMember.OpenAsync();
 
@@ -76,7 +76,7 @@ public sealed partial class ObjectJsonTests
     [InlineData("object", "held twice, once in Stock.")]
     [InlineData("list", "held twice, once in Stock.Orders. ")]
     [InlineData("harmless", null)]
-    public async Task A_state_whose_copy_would_look_the_same_and_act_otherwise_gets_no_snapshot(string how, string? reason)
+    public async Task A_state_whose_copy_would_serialize_identically_but_behave_differently_gets_no_snapshot(string how, string? reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Stock> stock = member.Store.OpenObject<Stock, Types>("stock");

@@ -42,7 +42,7 @@ public sealed partial class ObjectLimitTests
     }
 
     [Fact]
-    public async Task A_command_that_its_validation_rejects_costs_no_copy_of_the_state()
+    public async Task A_command_rejected_by_its_validation_does_not_copy_the_state()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -56,7 +56,7 @@ public sealed partial class ObjectLimitTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_snapshot_without_room_is_compressed_or_reported_and_never_fills_the_store(bool isCompressible)
+    public async Task A_snapshot_that_does_not_fit_is_compressed_or_reported_and_never_fills_the_store(bool isCompressible)
     {
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: 16 << 20);
         await Until.True(() => member.Store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
@@ -78,7 +78,7 @@ public sealed partial class ObjectLimitTests
     }
 
     [Fact]
-    public void The_chunks_of_a_writer_that_has_died_are_deleted()
+    public void Snapshot_chunks_of_a_dead_writer_are_deleted()
     {
         StoreWorld world = new(seed: 1);
         KeyValueStore store = world.Store(world.Cluster.Nodes[0]);

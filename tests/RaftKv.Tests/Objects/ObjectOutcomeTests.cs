@@ -20,7 +20,7 @@ public sealed class ObjectOutcomeTests
     private static readonly JournalBuild Fixed = new(IsFixed: true);
 
     [Fact]
-    public async Task A_replica_that_is_held_up_by_a_query_delays_only_its_own_rejected_command()
+    public async Task A_replica_blocked_by_a_query_delays_only_its_own_rejected_command()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync();
         ReplicatedObject<Journal>[] replicas = [.. cluster.Members.Select(Old.Open)];
@@ -41,7 +41,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public async Task A_recompiled_build_opens_every_revision_around_a_rejected_command()
+    public async Task A_recompiled_build_opens_a_restore_of_every_revision_around_a_rejected_command()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenSlowAsync();
@@ -61,7 +61,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public void Old_replicas_keep_serving_beside_a_stream_of_commands_that_only_a_fixed_leader_can_apply_and_after_it_is_killed()
+    public void Old_replicas_keep_serving_while_a_fixed_leader_sends_commands_they_cannot_apply_and_after_it_dies()
     {
         StoreWorld world = new(seed: 1);
         SimulatedNode leader = world.Cluster.Leader!;
@@ -88,7 +88,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public void A_call_at_a_command_that_its_replica_cannot_apply_waits_for_a_fixed_replica_that_is_starting()
+    public void A_call_blocked_by_a_command_that_its_replica_cannot_apply_waits_for_a_starting_fixed_replica()
     {
         StoreWorld world = new(seed: 1);
         using (ReplicatedObject<Journal> first = Fixed.Open(world.Store(world.Cluster.Nodes[0])))
@@ -102,7 +102,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public void A_replica_that_stops_beside_one_that_cannot_apply_its_commands_leaves_a_snapshot()
+    public void A_stopping_replica_leaves_a_snapshot_if_another_replica_cannot_apply_its_commands()
     {
         StoreWorld world = new(seed: 1);
         ReplicatedObject<Journal> canary = Fixed.Open(world.Store(world.Cluster.Nodes[0]));
@@ -118,7 +118,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public void A_build_that_changes_what_a_command_does_is_reported_within_a_minute_and_then_the_object_is_idle()
+    public void A_build_that_changes_the_effect_of_a_command_is_reported_within_a_minute()
     {
         StoreWorld world = new(seed: 1);
         ReplicatedObject<Journal>[] replicas =
@@ -141,7 +141,7 @@ public sealed class ObjectOutcomeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_difference_is_reported_within_a_minute_while_commands_keep_arriving_and_another_replica_is_paused(bool isLeaderPaused)
+    public void A_divergence_is_reported_within_a_minute_under_load_while_a_replica_is_paused(bool isLeaderPaused)
     {
         StoreWorld world = new(seed: 1);
         SimulatedNode[] nodes = [.. world.Cluster.Nodes.OrderBy(node => (node == world.Cluster.Leader) == isLeaderPaused)];
@@ -163,7 +163,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public void Replicas_that_agree_compare_their_states_once_and_store_no_snapshot_for_it()
+    public void Replicas_that_agree_compare_their_states_once_without_storing_a_snapshot()
     {
         StoreWorld world = new(seed: 1);
         ReplicatedObject<Journal>[] replicas = [.. world.Cluster.Nodes.Select(node => Old.Open(world.Store(node)))];
@@ -181,7 +181,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public async Task A_full_store_answers_queries_without_the_commands_whose_outcomes_it_cannot_record()
+    public async Task Queries_on_a_full_store_exclude_commands_whose_outcomes_cannot_be_recorded()
     {
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: 16 << 20);
         using (ReplicatedObject<Journal> first = Fixed.Open(member.Store))
@@ -215,7 +215,7 @@ public sealed class ObjectOutcomeTests
     }
 
     [Fact]
-    public void A_command_that_throws_without_a_skipped_one_fails_and_stops_no_replica()
+    public void A_command_that_throws_because_an_earlier_one_was_skipped_stops_no_replica()
     {
         StoreWorld world = new(seed: 1);
         ReplicatedObject<Bank>[] banks = [.. world.Cluster.Nodes.Select(node => ReplicatedObjectTests.Open(world.Store(node)))];

@@ -12,11 +12,11 @@ namespace RaftKv.Tests.Objects;
 public sealed class ObjectSimulationTests
 {
     [Fact]
-    public void Under_all_faults_the_sum_stays_commands_apply_once_and_queries_see_what_was_acknowledged() =>
+    public void Under_faults_money_is_conserved_commands_apply_once_and_queries_see_acknowledged_writes() =>
         new Simulation(() => new BankWorkload()).Check(1, (ulong)Seeds.QuickRounds(20));
 
     [Fact(Explicit = true)]
-    public void The_same_holds_for_many_seeds()
+    public void Bank_invariants_hold_for_many_seeds()
     {
         Simulation simulation = new(() => new BankWorkload());
         Assert.All(Enumerable.Range(21, 400), seed => Assert.Null(simulation.Run((ulong)seed).Failure));
@@ -30,11 +30,11 @@ public sealed class ObjectSimulationTests
     }
 
     [Fact]
-    public void An_apply_that_reads_the_clock_fails_a_run() =>
+    public void A_command_that_reads_the_clock_fails_the_simulation() =>
         Assert.Contains("is not deterministic", new Simulation(() => new BankWorkload(readsClock: true)).Run(3).Failure, StringComparison.Ordinal);
 
     [Fact]
-    public void An_object_that_is_left_alone_ends_as_one_snapshot_and_then_writes_nothing()
+    public void An_idle_object_is_reduced_to_one_snapshot_and_then_writes_nothing()
     {
         StoreWorld world = new(seed: 1);
         ReplicatedObject<Bank>[] banks = [.. world.Cluster.Nodes.Select(node => Open(world.Store(node)))];
@@ -52,7 +52,7 @@ public sealed class ObjectSimulationTests
     }
 
     [Fact]
-    public void Without_a_majority_a_sent_command_is_unknown_one_that_waited_is_not_applied_and_local_queries_go_on()
+    public void Without_quorum_sent_commands_are_unknown_queued_ones_are_not_applied_and_local_queries_work()
     {
         StoreWorld world = new(seed: 2);
         SimulatedNode leader = world.Cluster.Leader!;

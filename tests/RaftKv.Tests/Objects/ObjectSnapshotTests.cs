@@ -13,7 +13,7 @@ public sealed class ObjectSnapshotTests
     private static readonly ObjectKeys Keys = new("bank");
 
     [Fact]
-    public async Task A_state_larger_than_a_request_is_snapshotted_unasked_and_a_new_replica_needs_no_older_command()
+    public async Task A_state_larger_than_a_request_is_snapshotted_automatically_and_restores_without_the_log()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -32,7 +32,7 @@ public sealed class ObjectSnapshotTests
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(true, true)]
-    public async Task A_replica_that_stood_still_catches_up_after_truncation_and_compaction(bool truncates, bool compacts)
+    public async Task A_stalled_replica_catches_up_after_truncation_and_compaction(bool truncates, bool compacts)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store), slow = Open(member.Store);
@@ -56,7 +56,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task An_entry_of_a_writer_that_is_far_behind_is_not_deleted_with_older_ones_around_it()
+    public async Task Truncation_keeps_a_new_entry_from_a_writer_that_is_far_behind()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -95,7 +95,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task An_object_bounds_the_history_of_a_small_store_unless_an_option_decides()
+    public async Task An_object_bounds_the_history_of_a_small_store_unless_retention_is_configured()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await using KeyValueStore keeping = await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), HistoryBytesMax = 0 });
@@ -115,7 +115,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task A_store_that_is_filled_between_the_first_command_and_the_first_snapshot_is_bounded_too()
+    public async Task A_store_that_grows_large_between_the_first_command_and_the_first_snapshot_is_still_bounded()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -135,7 +135,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task An_apply_that_reads_the_clock_is_found_out_by_a_single_replica_and_the_others_take_its_state()
+    public async Task A_nondeterministic_command_is_detected_by_one_replica_and_the_others_adopt_its_state()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
@@ -151,7 +151,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task What_a_query_changed_is_found_out_and_gets_into_no_snapshot()
+    public async Task A_query_that_mutates_the_state_is_detected_and_does_not_affect_the_snapshot()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -164,7 +164,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task A_replica_that_starts_from_a_snapshot_has_dictionaries_in_the_order_of_one_that_ran_all_the_time()
+    public async Task Dictionary_order_is_the_same_after_loading_a_snapshot_as_after_replaying_commands()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -179,7 +179,7 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task A_state_that_cannot_be_serialized_is_told_and_loses_nothing()
+    public async Task A_state_that_cannot_be_serialized_is_reported_and_loses_no_data()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -197,7 +197,7 @@ public sealed class ObjectSnapshotTests
     [Theory]
     [InlineData("s", "Keys of its snapshot were deleted")]
     [InlineData("e", "Some of its keys are missing")]
-    public async Task Keys_that_somebody_deleted_stop_a_new_replica_and_the_snapshot_of_a_running_one_mends_that(string kind, string reason)
+    public async Task Deleted_object_keys_stop_a_new_replica_until_a_running_replica_writes_a_snapshot(string kind, string reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);

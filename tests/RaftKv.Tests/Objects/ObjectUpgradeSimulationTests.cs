@@ -9,17 +9,17 @@ public sealed class ObjectUpgradeSimulationTests
 {
     [Long]
     [Fact]
-    public void No_acknowledged_command_is_lost_no_failed_one_counts_and_the_migration_runs_once() => RunUpgrades(Enumerable.Range(1, 20));
+    public void Upgrades_keep_acknowledged_commands_discard_failed_ones_and_migrate_once() => RunUpgrades(Enumerable.Range(1, 20));
 
     [Fact(Explicit = true)]
-    public void Upgrades_hold_for_many_seeds() => RunUpgrades(ManySeeds());
+    public void Upgrade_invariants_hold_for_many_seeds() => RunUpgrades(ManySeeds());
 
     [Long]
     [Fact]
     public void Every_result_agrees_with_the_final_state_and_healthy_replicas_keep_serving() => RunOutcomes(Enumerable.Range(1, 20));
 
     [Fact(Explicit = true)]
-    public void Outcomes_hold_for_many_seeds() => RunOutcomes(ManySeeds());
+    public void Outcome_invariants_hold_for_many_seeds() => RunOutcomes(ManySeeds());
 
     [Fact]
     public void A_seed_runs_the_same_way_twice()

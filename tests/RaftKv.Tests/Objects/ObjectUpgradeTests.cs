@@ -21,7 +21,7 @@ public sealed partial class ObjectUpgradeTests
     internal enum Status3 { Open, Expired, Paid }
 
     [Fact]
-    public void A_new_optional_argument_is_sent_at_once_without_a_value_and_with_one_when_all_replicas_know_it()
+    public void A_new_optional_argument_can_have_a_value_only_when_all_replicas_know_it()
     {
         (ReplicatedObject<Shop1> old, ReplicatedObject<Shop2> canary) = (Open<Shop1, Json1>(0), Open<Shop2, Json2>(1));
 
@@ -41,7 +41,7 @@ public sealed partial class ObjectUpgradeTests
     [InlineData("number", "Sell.Fee")]
     [InlineData("enum", "this enum value in Sell.Status")]
     [InlineData("range", "the type of Sell.Count")]
-    public void A_command_that_a_running_replica_cannot_read_is_refused_alone(string kind, string reason)
+    public void A_command_that_a_running_replica_cannot_read_is_rejected_without_affecting_other_commands(string kind, string reason)
     {
         (ReplicatedObject<Shop2> canary, ReplicatedObject<Shop1> old) = (Open<Shop2, Json2>(1), Open<Shop1, Json1>(0));
         ICommand<Shop2> command = kind switch
@@ -60,7 +60,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_replica_whose_member_is_down_holds_no_command_back()
+    public void An_old_replica_whose_member_is_down_does_not_block_new_commands()
     {
         int follower = _world.Cluster.Nodes[0] == _world.Cluster.Leader ? 2 : 0;
         Open<Shop1, Json1>(follower);
@@ -73,7 +73,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void Added_properties_keep_their_initializers_and_the_old_build_opens_a_snapshot_in_which_they_were_never_set()
+    public void Added_properties_keep_their_initializers_and_do_not_block_a_rollback_while_unset()
     {
         using (ReplicatedObject<Shop1> first = Open<Shop1, Json1>(0))
         {
@@ -94,7 +94,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void After_a_rollback_the_old_build_runs_and_keeps_what_the_new_one_stored()
+    public void After_a_rollback_the_old_build_runs_and_preserves_the_data_of_the_new_build()
     {
         using (ReplicatedObject<Shop2> second = Open<Shop2, Json2>(0))
         {
@@ -113,7 +113,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_count_in_a_new_property_survives_the_snapshots_that_an_old_leader_wants()
+    public void A_value_in_a_new_property_survives_snapshots_requested_by_an_old_leader()
     {
         int leader = _world.Cluster.Nodes.ToList().IndexOf(_world.Cluster.Leader!);
         (ReplicatedObject<Bank1> old, ReplicatedObject<Bank2> canary) = (Open<Bank1, Bank1Json>(leader), Open<Bank2, Bank2Json>((leader + 1) % 3));
@@ -129,7 +129,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_build_that_renumbers_an_enum_or_renames_a_property_stops_with_the_fix_and_changes_nothing()
+    public void A_build_that_renumbers_an_enum_or_renames_a_property_stops_and_explains_the_fix()
     {
         ReplicatedObject<Shop1> old = Open<Shop1, Json1>(0);
         Run(old.ExecuteAsync(new Sell1(2, Status1.Paid)));
@@ -155,7 +155,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_command_that_failed_never_counts_in_a_build_that_fixes_the_bug()
+    public void A_failed_command_stays_without_effect_in_a_build_that_fixes_the_bug()
     {
         (ReplicatedObject<Bank1> buggy, ReplicatedObject<Bank2> running) = (Open<Bank1, Bank1Json>(0), Open<Bank2, Bank2Json>(1));
         Run(buggy.ExecuteAsync(new Pay("good", "a", 1)));
@@ -205,7 +205,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_rolled_back_replica_gets_a_snapshot_and_holds_back_the_commands_that_it_cannot_read()
+    public void A_rolled_back_replica_gets_a_snapshot_and_blocks_commands_that_it_cannot_read()
     {
         ReplicatedObject<Shop2> newer = Open<Shop2, Json2>(1);
         Run(newer.ExecuteAsync(new Sell2(2, "half")));
@@ -240,7 +240,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_throwing_command_whose_sender_ends_before_it_records_that_is_recorded_by_the_others()
+    public void Other_replicas_record_the_failure_of_a_command_whose_sender_stopped_first()
     {
         ReplicatedObject<Bank1>[] banks = [.. Enumerable.Range(0, 3).Select(Open<Bank1, Bank1Json>)];
         _world.Cluster.Run(Second);
@@ -254,7 +254,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_build_in_which_an_acknowledged_command_throws_stops_and_an_operator_can_skip_the_command()
+    public void A_build_in_which_an_acknowledged_command_throws_stops_until_an_operator_skips_the_command()
     {
         using (ReplicatedObject<Bank2> lenient = Open<Bank2, Bank2Json>(0))
             Run(lenient.ExecuteAsync(new Pay("zero", "a", 0)));
@@ -273,7 +273,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_throwing_command_whose_build_ends_before_it_records_that_stops_nobody()
+    public void A_failed_command_stops_no_replica_if_its_build_stops_before_recording_the_failure()
     {
         (ReplicatedObject<Bank1> last, ReplicatedObject<Bank2> next) = (Open<Bank1, Bank1Json>(0), Open<Bank2, Bank2Json>(1));
         _world.Cluster.Run(Second);
@@ -288,7 +288,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_migration_runs_once_when_the_last_replica_knows_it_and_then_refuses_older_builds()
+    public void A_migration_runs_once_all_replicas_know_it_and_then_rejects_older_builds()
     {
         (ReplicatedObject<Bank2> old, ReplicatedObject<Bank3> canary) = (Open<Bank2, Bank2Json>(0), Open<Bank3, Bank3Json>(1));
         Run(canary.ExecuteAsync(new Pay("1", "a", 1)));
@@ -307,7 +307,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_migration_that_throws_is_reported_and_leaves_the_state_open_to_the_old_build()
+    public void A_migration_that_throws_is_reported_and_the_old_build_can_still_use_the_state()
     {
         ReplicatedObject<Broken> broken = Open<Broken, OtherJson>(0);
 

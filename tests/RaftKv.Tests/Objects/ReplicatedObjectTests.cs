@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Objects;
 public sealed class ReplicatedObjectTests
 {
     [Fact]
-    public async Task Every_member_of_a_cluster_gives_typed_results_and_sees_the_commands_of_the_others()
+    public async Task Every_member_returns_typed_results_and_sees_the_commands_of_the_others()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync();
         ReplicatedObject<Bank>[] banks = [.. cluster.Members.Select(Open)];
@@ -24,7 +24,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task Commands_of_many_callers_share_writes_and_keep_the_order_of_their_calls()
+    public async Task Concurrent_commands_are_batched_and_keep_their_call_order()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -38,7 +38,7 @@ public sealed class ReplicatedObjectTests
     [Theory]
     [InlineData(1)]
     [InlineData(300)]
-    public async Task A_command_that_throws_half_way_fails_its_caller_alone_and_changes_no_replica(int before)
+    public async Task A_command_that_throws_midway_fails_only_its_caller_and_changes_no_replica(int before)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
@@ -58,7 +58,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task A_query_that_throws_fails_its_caller_alone()
+    public async Task A_query_that_throws_fails_only_its_caller()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -86,7 +86,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task The_largest_command_and_a_larger_state_fit_the_smallest_requests()
+    public async Task The_largest_command_and_a_larger_state_work_with_the_smallest_request_limit()
     {
         KeyValueStoreOptions options = new() { Storage = new MemoryDirectory(), RequestBytesMax = 1024, KeyBytesMax = 128 };
         await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
@@ -104,7 +104,7 @@ public sealed class ReplicatedObjectTests
 
     [Long]
     [Fact]
-    public async Task An_older_build_that_starts_after_a_new_command_stops_the_object_until_a_newer_build_runs_and_the_store_still_works()
+    public async Task An_older_build_stops_only_the_object_at_an_unknown_command_and_resumes_when_a_newer_build_runs()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using (ReplicatedObject<Bank> first = Open(member.Store))
@@ -130,7 +130,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task What_was_acknowledged_is_there_after_a_restart_and_calls_fail_while_the_store_is_closed()
+    public async Task Acknowledged_commands_survive_a_restart_and_calls_fail_while_the_store_is_closed()
     {
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         ReplicatedObject<Bank> bank;
@@ -150,7 +150,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task Calls_to_a_store_that_is_not_opened_fail_with_that_reason_and_succeed_once_it_is()
+    public async Task Calls_fail_with_NotOpen_until_the_store_is_opened()
     {
         await using KeyValueStore store = KeyValueStore.Prepare(new() { Storage = new MemoryDirectory(), RequestTimeout = TimeSpan.FromSeconds(1) });
         using ReplicatedObject<Bank> bank = Open(store);
@@ -163,7 +163,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task A_follower_hears_of_the_state_now_of_changes_by_others_and_of_the_end()
+    public async Task Follow_yields_the_current_state_and_changes_and_throws_after_disposal()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
@@ -179,7 +179,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task Objects_whose_names_begin_alike_are_apart_and_a_name_cannot_reach_into_another()
+    public async Task Objects_with_a_common_name_prefix_are_independent_and_invalid_names_are_rejected()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.OpenObject<Bank, BankJson>("bank2").ExecuteAsync(new Note("other"));
@@ -190,7 +190,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task A_foreign_key_stops_the_object_by_name_and_deleting_all_keys_begins_it_anew_everywhere()
+    public async Task A_foreign_key_stops_the_object_and_deleting_all_its_keys_resets_it()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
@@ -205,7 +205,7 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task Another_serializer_serves_and_the_stored_bytes_stay_as_they_are()
+    public async Task A_custom_serializer_works_and_the_stored_format_is_unchanged()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = member.Store.OpenObject("bank", new NoteSerializer());

@@ -10,7 +10,7 @@ public sealed class ConnectionTests
 {
     [Long]
     [Fact]
-    public async Task A_secret_brings_tls_and_is_changed_replica_by_replica()
+    public async Task A_shared_secret_enables_TLS_and_can_be_rotated_one_replica_at_a_time()
     {
         const string Old = "correct horse battery staple";
         await using Replicas replicas = new() { Secret = Old };
@@ -38,7 +38,7 @@ public sealed class ConnectionTests
 
     // Each connection takes a thread at both ends.
     [Fact]
-    public async Task A_learner_is_connected_with_the_leader_alone_and_finds_the_next_one()
+    public async Task A_learner_connects_only_to_the_leader_and_finds_the_next_leader()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();

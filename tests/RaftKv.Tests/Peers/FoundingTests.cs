@@ -30,7 +30,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Replicas_with_one_list_of_loopback_addresses_each_take_a_free_one()
+    public async Task Replicas_that_share_a_list_of_loopback_addresses_each_bind_a_free_one()
     {
         using TemporaryFolder folder = new();
         using ReservedPort first = new(), second = new(), third = new();
@@ -49,7 +49,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Certificates_need_name_only_the_cluster()
+    public async Task Replicas_can_share_one_certificate_that_names_only_the_cluster()
     {
         using TestAuthority authority = new();
         await using Replicas replicas = new() { Certificates = new OneCertificate(authority.Issue(1)) };
@@ -60,7 +60,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Too_few_replicas_say_how_many_they_wait_for_in_the_log_and_to_requests()
+    public async Task Too_few_replicas_report_how_many_are_missing_in_the_log_and_in_errors()
     {
         await using Replicas replicas = new();
         await Task.WhenAll(replicas.StartAsync("a", 1), replicas.StartAsync("b", 2));
@@ -73,7 +73,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Nothing_is_founded_while_a_known_address_is_silent_and_a_cluster_that_appears_there_is_joined()
+    public async Task Replicas_do_not_bootstrap_while_a_known_address_is_unreachable_and_join_a_cluster_that_appears_there()
     {
         await using Replicas replicas = new() { Voters = 1, Stale = [9] };
         await replicas.StartAsync("old", 9);
@@ -89,7 +89,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Nothing_is_founded_while_discovery_fails()
+    public async Task Replicas_do_not_bootstrap_while_discovery_fails()
     {
         await using Replicas replicas = new() { Voters = 1, IsDown = true };
         await replicas.StartAsync("a", 1);
@@ -101,7 +101,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Replicas_that_may_not_found_wait_and_join()
+    public async Task Replicas_with_MayFound_off_wait_for_a_cluster_and_join_it()
     {
         await using Replicas replicas = new() { MayFound = false };
         await Task.WhenAll(replicas.StartAsync("x", 7), replicas.StartAsync("y", 8), replicas.StartAsync("z", 9));
@@ -114,7 +114,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Empty_replicas_wait_beside_a_survivor_that_names_itself_and_join_it_once_it_was_forced()
+    public async Task Empty_replicas_wait_for_a_survivor_and_join_it_after_ForceNewCluster()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();
@@ -135,7 +135,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Two_clusters_that_meet_both_say_so_merge_nothing_and_are_joined_by_nobody()
+    public async Task Two_clusters_that_meet_report_the_conflict_and_neither_merge_nor_get_new_members()
     {
         await using Replicas replicas = new() { Voters = 1 };
         foreach ((string name, int place) in new[] { ("a", 1), ("b", 2) })
@@ -155,7 +155,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task A_replica_with_another_secret_gets_nothing_and_says_why()
+    public async Task A_replica_with_a_different_secret_does_not_join_and_logs_the_reason()
     {
         await using Replicas replicas = new() { Voters = 1, Secret = "the secret of the cluster" };
         await replicas.StartAsync("a", 1);

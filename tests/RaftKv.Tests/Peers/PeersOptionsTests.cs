@@ -39,13 +39,13 @@ public sealed class PeersOptionsTests
     [InlineData("fd00::1:7001")]
     [InlineData("0.0.0.0:7001")]
     [InlineData(" , ")]
-    public void What_is_no_list_of_addresses_is_named(string peers) => Assert.StartsWith(
+    public void A_malformed_Peers_value_is_reported(string peers) => Assert.StartsWith(
         $"Peers is '{peers}'",
         Mistake(new KeyValueStoreOptions { DataDirectory = "data", Peers = peers, SharedSecret = Secret }),
         StringComparison.Ordinal);
 
     [Fact]
-    public void Settings_that_decide_who_belongs_are_not_ignored_beside_it()
+    public void Membership_settings_that_conflict_with_Peers_or_require_it_are_rejected()
     {
         KeyValueStoreOptions numbered = new() { DataDirectory = "data", Peers = "localhost:7001", NodeId = new NodeId(2) };
         KeyValueStoreOptions listed = new() { DataDirectory = "data", Peers = "localhost:7001", Members = MemberEndPoint.ParseMembers("1=a:1") };
@@ -59,7 +59,7 @@ public sealed class PeersOptionsTests
     [Theory]
     [InlineData("\"a:1,b:2\"")]
     [InlineData("[\"a:1\", \"b:2\"]")]
-    public void A_configuration_has_a_text_or_an_array(string json)
+    public void Peers_is_bound_from_a_string_or_an_array(string json)
     {
         using MemoryStream text = new(Encoding.UTF8.GetBytes($$"""{ "Peers": {{json}}, "Voters": 5, "Zone": "z1", "MayFound": false }"""));
         IConfiguration configuration = new ConfigurationBuilder().AddJsonStream(text).Build();

@@ -12,7 +12,7 @@ public sealed class ReturningTests
     [Theory]
     [InlineData(4, 5, 6)]
     [InlineData(2, 3, 1)]
-    public async Task A_cluster_that_was_stopped_whole_starts_at_new_addresses_and_at_each_others(int a, int b, int c)
+    public async Task A_fully_stopped_cluster_restarts_at_new_or_swapped_addresses(int a, int b, int c)
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();
@@ -59,7 +59,7 @@ public sealed class ReturningTests
     }
 
     [Fact]
-    public async Task A_cluster_that_was_founded_by_a_list_of_members_goes_on_with_peers()
+    public async Task A_cluster_bootstrapped_with_Members_can_switch_to_Peers()
     {
         await using Replicas replicas = new();
         string members = string.Join(',', Enumerable.Range(1, 3).Select(number => $"{number}={replicas.AddressOf(number)}"));
@@ -102,7 +102,7 @@ public sealed class ReturningTests
     }
 
     [Fact]
-    public async Task A_removed_leader_returns_with_a_tail_that_was_never_committed_and_loses_just_that()
+    public async Task A_removed_leader_rejoins_and_loses_only_its_uncommitted_entries()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();
@@ -128,7 +128,7 @@ public sealed class ReturningTests
     }
 
     [Fact]
-    public async Task A_member_from_before_a_restore_is_of_another_cluster_and_is_not_added()
+    public async Task A_member_from_before_a_restore_is_not_added_to_the_restored_cluster()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();
@@ -159,7 +159,7 @@ public sealed class ReturningTests
     }
 
     [Fact]
-    public async Task A_copy_of_a_members_directory_does_not_take_its_place_and_is_told_so()
+    public async Task A_copied_data_directory_does_not_replace_the_original_member_and_logs_why()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();

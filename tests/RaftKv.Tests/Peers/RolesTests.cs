@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Peers;
 public sealed class RolesTests
 {
     [Fact]
-    public async Task A_voter_that_stops_leaves_its_vote_to_a_learner_and_the_leader_says_why()
+    public async Task A_stopping_voter_hands_its_vote_to_a_learner_and_the_leader_logs_why()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();
@@ -29,7 +29,7 @@ public sealed class RolesTests
     }
 
     [Fact]
-    public async Task The_metrics_of_every_member_say_how_many_failures_are_borne()
+    public async Task Every_member_reports_the_number_of_failures_tolerated_in_its_metrics()
     {
         await using Replicas replicas = new() { ClusterId = "measured" };
         await replicas.FoundAsync();

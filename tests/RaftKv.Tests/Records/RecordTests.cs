@@ -10,7 +10,7 @@ public sealed class RecordTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Records_change_together_or_not_at_all_and_leave_revisions_alone()
+    public async Task Records_change_atomically_and_create_no_revision()
     {
         await using OneMember member = await OneMember.OpenAsync();
         StoreRecords records = member.Store.Records;
@@ -29,7 +29,7 @@ public sealed class RecordTests
     }
 
     [Fact]
-    public async Task The_generation_rises_with_records_and_not_with_keys()
+    public async Task The_generation_increases_with_record_changes_but_not_with_key_changes()
     {
         await using OneMember member = await OneMember.OpenAsync();
         StoreRecords records = member.Store.Records;
@@ -42,7 +42,7 @@ public sealed class RecordTests
     }
 
     [Fact]
-    public async Task Records_are_there_after_a_restart()
+    public async Task Records_survive_a_restart()
     {
         OneMember member = await OneMember.OpenAsync();
         await member.Store.Records.ChangeAsync([Put("a", "1")], Cancel);
@@ -54,7 +54,7 @@ public sealed class RecordTests
     }
 
     [Fact]
-    public async Task What_can_be_no_change_is_refused_before_it_is_sent()
+    public async Task An_invalid_record_change_is_rejected_before_it_is_sent()
     {
         await using OneMember member = await OneMember.OpenAsync();
 

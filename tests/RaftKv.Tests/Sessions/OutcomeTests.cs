@@ -84,7 +84,7 @@ public sealed class OutcomeTests
     }
 
     [Fact]
-    public void A_write_that_is_sent_again_in_a_new_session_has_the_bytes_that_its_caller_gave()
+    public void A_write_retried_in_a_new_session_sends_the_original_bytes()
     {
         StoreWorld world = new(seed: 1, options: Patient);
         SimulatedNode leader = Roles(world).Leader;

@@ -23,7 +23,7 @@ public sealed class SessionTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_write_that_comes_again_is_answered_and_not_applied(bool restarts)
+    public void A_repeated_write_returns_its_original_result_and_is_not_applied_again(bool restarts)
     {
         SessionStamp put = new(7, 0, 1, IsNew: true);
         SessionStamp swap = new(7, 70, 1, IsNew: false);
@@ -40,7 +40,7 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
-    public void A_write_that_was_given_up_does_not_come_after_the_next_one()
+    public void An_abandoned_write_is_not_applied_after_the_next_write_in_its_slot()
     {
         Apply(Operation.Put("k", "new"), new SessionStamp(7, 3, 2, IsNew: true));
 
@@ -50,7 +50,7 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
-    public void An_answer_that_is_too_much_to_keep_says_at_least_that_the_write_has_happened()
+    public void A_repeated_write_whose_response_was_too_large_to_cache_is_reported_as_applied()
     {
         SessionStamp stamp = new(7, 0, 1, IsNew: true);
         Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, IsNew: true));
@@ -64,7 +64,7 @@ public sealed class SessionTests : IDisposable
     [InlineData(MachineFormat.Fourth, 1, (int)WriteEffect.Unknown)]
     [InlineData(MachineFormat.Fifth, 1, (int)WriteEffect.Changed)]
     [InlineData(MachineFormat.Fifth, 2, (int)WriteEffect.Unchanged)]
-    public void From_the_fifth_format_on_a_session_keeps_whether_a_write_without_response_changed_a_key(int format, int version, int effect)
+    public void From_the_fifth_format_a_session_records_whether_a_write_with_an_uncached_response_changed_a_key(int format, int version, int effect)
     {
         SessionStamp stamp = new(7, 0, 1, IsNew: false);
         Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, IsNew: true));
@@ -79,7 +79,7 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
-    public void A_session_that_has_not_written_for_longest_makes_room_and_is_told_so()
+    public void The_least_recently_used_session_is_evicted_and_its_next_write_is_rejected()
     {
         for (int session = 1; session <= SessionTable.SessionsMax + 1; session++)
             Apply(Operation.Put("k", "v"), new SessionStamp(session, 0, 1, IsNew: true));
@@ -90,7 +90,7 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
-    public void Sessions_that_had_many_writes_at_a_time_make_room_sooner()
+    public void Sessions_with_many_slots_are_evicted_sooner()
     {
         const int Large = 7;
         for (int session = 1; session <= Large; session++)
@@ -105,7 +105,7 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
-    public void Of_more_answers_than_a_session_keeps_it_is_known_that_the_writes_have_happened()
+    public void Writes_beyond_the_response_cache_of_a_session_are_still_reported_as_applied()
     {
         const int AnswerBytes = 900;
         const int Writes = (int)(SessionTable.AnswerBytesMax / AnswerBytes) + 1;

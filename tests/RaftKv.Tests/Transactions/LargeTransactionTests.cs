@@ -23,7 +23,7 @@ public sealed class LargeTransactionTests
     [Theory]
     [InlineData(251)]
     [InlineData(200_000)]
-    public async Task Nesting_beyond_what_the_log_holds_is_refused(int depth)
+    public async Task Nesting_deeper_than_the_log_format_allows_is_rejected(int depth)
     {
         await using KeyValueStore store = await OpenAsync();
         InvalidRequestException refusal = await Assert.ThrowsAsync<InvalidRequestException>(() => store.TransactAsync(Nest(depth)).AsTask());

@@ -23,7 +23,7 @@ public sealed class RequestRulesTests
             Transaction.When().Then(Operation.Put("a", "1")).Else(Operation.Put("a", "2")))));
 
     [Fact]
-    public void A_nested_put_may_not_repeat_a_put_around_it() =>
+    public void A_nested_put_may_not_repeat_a_put_of_its_parent() =>
         Refused(Transaction.Always(Operation.Put("a", "1"), Operation.Nested(Transaction.Always(Operation.Put("a", "2")))));
 
     [Fact]
@@ -80,13 +80,13 @@ public sealed class RequestRulesTests
             Transaction.When().Then(Operation.Put("b", "1")).Else(Operation.Delete(KeyRange.All)))));
 
     [Fact]
-    public void A_put_beside_what_is_deleted_is_no_second_write() => Rules.CheckTransaction(Transaction.Always(
+    public void A_put_outside_the_deleted_ranges_is_allowed() => Rules.CheckTransaction(Transaction.Always(
         Operation.Put("a", "1"), Operation.Delete(KeyRange.Between("b", "d")), Operation.Delete(KeyRange.Between("c", "e")),
         Operation.Delete(KeyRange.Between("z", "a")), Operation.Delete("x"), Operation.Put("e", "1"), Operation.Put("y", "1")));
 
     // The reference has no cleverness: it pairs every write with every other that could run beside it.
     [Fact]
-    public void Whatever_is_refused_has_two_writes_of_one_key_and_nothing_else_is_refused() => Rounds.Run(3000, random =>
+    public void A_transaction_is_rejected_exactly_when_it_writes_a_key_twice() => Rounds.Run(3000, random =>
     {
         Transaction drawn = new CommandGenerator(random).AnyTransaction(2);
         bool writesTwice = Clashes(drawn.Success) || Clashes(drawn.Failure);
@@ -97,7 +97,7 @@ public sealed class RequestRulesTests
     });
 
     [Fact]
-    public void Each_level_of_nesting_takes_its_size_from_one_budget()
+    public void All_nesting_levels_share_one_operation_limit()
     {
         Rules.CheckTransaction(Nested(outer: 101, inner: 27));
 
@@ -110,7 +110,7 @@ public sealed class RequestRulesTests
     }
 
     [Fact]
-    public void An_empty_key_is_refused_wherever_it_stands()
+    public void An_empty_key_is_rejected_in_any_operation_or_condition()
     {
         Operation[] operations = [Operation.Put("", "v"), Operation.Delete(""), Operation.Get("")];
         foreach (Operation operation in operations)
@@ -123,7 +123,7 @@ public sealed class RequestRulesTests
     }
 
     [Fact]
-    public void A_key_over_the_limit_is_refused_with_both_numbers()
+    public void A_key_over_the_limit_is_rejected_with_its_size_and_the_limit()
     {
         Rules.CheckKey(new byte[32 * 1024]);
 
@@ -134,7 +134,7 @@ public sealed class RequestRulesTests
     }
 
     [Fact]
-    public void A_request_over_the_limit_is_refused_with_both_numbers()
+    public void A_request_over_the_limit_is_rejected_with_its_size_and_the_limit()
     {
         Rules.CheckSize(3 * 512 * 1024);
 

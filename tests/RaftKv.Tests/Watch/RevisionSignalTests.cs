@@ -8,7 +8,7 @@ public sealed class RevisionSignalTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void A_revision_that_was_reached_is_not_waited_for()
+    public void Waiting_for_a_reached_revision_completes_immediately()
     {
         RevisionSignal signal = new();
         signal.Publish(5);
@@ -17,7 +17,7 @@ public sealed class RevisionSignalTests
     }
 
     [Fact]
-    public async Task Waiters_go_on_when_their_revision_is_reached_and_not_before()
+    public async Task A_waiter_completes_only_when_its_revision_is_reached()
     {
         RevisionSignal signal = new();
         Task<Exception?> seven = signal.ReachAsync(7, Cancel);
@@ -32,7 +32,7 @@ public sealed class RevisionSignalTests
     }
 
     [Fact]
-    public async Task Closing_ends_waiting_with_the_reason_now_and_later()
+    public async Task Closing_completes_current_and_future_waits_with_the_reason()
     {
         RevisionSignal signal = new();
         Task<Exception?> waiting = signal.ReachAsync(7, Cancel);

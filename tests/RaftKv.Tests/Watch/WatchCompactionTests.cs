@@ -8,7 +8,7 @@ namespace RaftKv.Tests.Watch;
 public sealed class WatchCompactionTests
 {
     [Fact]
-    public void A_watch_at_a_follower_that_pauses_gets_the_changes_that_are_compacted_meanwhile()
+    public void A_watch_on_a_paused_follower_gets_changes_that_were_compacted_meanwhile()
     {
         StoreWorld world = new(seed: 1);
         KeyValueStore leader = world.Store(world.Cluster.Leader!);
@@ -27,7 +27,7 @@ public sealed class WatchCompactionTests
     }
 
     [Fact]
-    public async Task A_new_watch_whose_consumer_comes_after_the_compaction_gets_the_changes_with_their_previous_values()
+    public async Task A_watch_first_read_after_a_compaction_gets_its_changes_with_previous_values()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.PutAsync("k", "0");

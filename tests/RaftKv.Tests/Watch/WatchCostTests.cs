@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Watch;
 public sealed class WatchCostTests
 {
     [Fact]
-    public void Ten_times_the_ranges_cost_a_change_less_than_twice_the_steps()
+    public void Matching_a_change_against_ten_times_as_many_ranges_takes_less_than_twice_the_steps()
     {
         static long Steps(int watches)
         {
@@ -32,7 +32,7 @@ public sealed class WatchCostTests
     }
 
     [Fact]
-    public async Task Watches_that_resume_far_behind_one_after_the_other_share_the_walks_through_the_history()
+    public async Task Watches_that_resume_far_behind_share_history_scans()
     {
         await using OneMember member = await OneMember.OpenAsync();
         for (int i = 0; i < 50_000; i += 100)
@@ -46,7 +46,7 @@ public sealed class WatchCostTests
 
     [Long]
     [Fact]
-    public async Task Every_watch_gets_exactly_its_changes_wherever_they_are_found()
+    public async Task Every_watch_gets_exactly_its_changes_from_the_cache_or_the_history()
     {
         SplittableRandom random = new(7);
         await using KeyValueStore store = await OpenAsync(watchCacheBytes: 600_000);
@@ -87,7 +87,7 @@ public sealed class WatchCostTests
     }
 
     [Fact]
-    public async Task A_revision_beyond_the_budget_ends_the_watches_of_all_of_it_and_reaches_those_of_a_part()
+    public async Task A_revision_over_the_memory_budget_ends_only_the_watches_that_match_too_much_of_it()
     {
         await using KeyValueStore store = await OpenAsync(budgetBytes: 64 << 20);
         for (int i = 0; i < 20; i++)

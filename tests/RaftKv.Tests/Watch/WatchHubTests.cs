@@ -13,7 +13,7 @@ public sealed class WatchHubTests
 
     [Long]
     [Fact]
-    public async Task A_hundred_thousand_watches_cost_one_reading_for_each_write()
+    public async Task A_hundred_thousand_watches_share_one_read_per_write()
     {
         const int Same = 10_000;
         const int Others = 90_000;
@@ -54,7 +54,7 @@ public sealed class WatchHubTests
     }
 
     [Fact]
-    public async Task A_watch_that_begins_before_the_history_is_refused_though_others_have_just_read_it()
+    public async Task A_watch_from_a_compacted_revision_is_rejected_even_if_its_events_are_cached()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync(["k", "k", "k"]);
@@ -68,7 +68,7 @@ public sealed class WatchHubTests
     }
 
     [Fact]
-    public async Task Whoever_asks_for_it_hears_how_far_the_store_is_although_nothing_is_for_him()
+    public async Task A_watch_with_ReportsProgress_gets_progress_when_none_of_its_keys_change()
     {
         await using OneMember member = await OneMember.OpenAsync();
         WatchOptions reporting = new() { FromRevision = 2, ReportsProgress = true };
@@ -84,7 +84,7 @@ public sealed class WatchHubTests
     }
 
     [Fact]
-    public void A_change_finds_those_watches_whose_keys_it_is_of() => Rounds.Run(300, random =>
+    public void The_index_returns_exactly_the_watches_that_match_a_change() => Rounds.Run(300, random =>
     {
         CommandGenerator generator = new(random, keys: 3);
         WatchIndex index = new();

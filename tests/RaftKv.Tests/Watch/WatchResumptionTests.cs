@@ -12,7 +12,7 @@ public sealed class WatchResumptionTests
     private const int Puts = 60;
 
     [Fact]
-    public void It_misses_nothing_when_its_member_gets_the_state_of_another_one()
+    public void A_watch_misses_nothing_when_its_member_installs_a_snapshot()
     {
         StoreWorld world = new(1, logBytesKeptMax: 0);
         SimulatedNode leader = world.Cluster.Leader!;
@@ -34,7 +34,7 @@ public sealed class WatchResumptionTests
     }
 
     [Fact]
-    public void It_goes_on_after_its_member_was_rebuilt_and_under_another_leader()
+    public void A_watch_continues_after_its_member_is_rebuilt_and_the_leader_changes()
     {
         StoreWorld world = new(2, attestationTicks: 5);
         SimulatedNode leader = world.Cluster.Leader!;

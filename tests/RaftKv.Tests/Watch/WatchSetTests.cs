@@ -11,7 +11,7 @@ public sealed class WatchSetTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Each_watch_gets_what_is_for_it_once_and_in_order_while_many_write() => await Rounds.RunAsync(5, async random =>
+    public async Task Each_watch_gets_its_events_once_and_in_order_under_concurrent_writes() => await Rounds.RunAsync(5, async random =>
     {
         const int Keys = 6;
         const int PutsEach = 60;
@@ -45,7 +45,7 @@ public sealed class WatchSetTests
     });
 
     [Fact]
-    public async Task Progress_is_told_only_when_everything_was_read()
+    public async Task Progress_is_reported_only_after_all_events_were_read()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using WatchSet watches = member.Store.OpenWatches();
@@ -62,7 +62,7 @@ public sealed class WatchSetTests
     }
 
     [Fact]
-    public async Task A_watch_ends_by_itself_where_the_history_was_given_up_and_the_others_go_on()
+    public async Task A_watch_of_compacted_history_ends_and_the_other_watches_continue()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("k", "k", "k");
@@ -79,7 +79,7 @@ public sealed class WatchSetTests
     }
 
     [Fact]
-    public async Task A_watch_that_was_removed_gets_nothing_and_its_number_can_be_used_again()
+    public async Task A_removed_watch_gets_no_events_and_its_ID_can_be_reused()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using WatchSet watches = member.Store.OpenWatches();
@@ -97,7 +97,7 @@ public sealed class WatchSetTests
     }
 
     [Fact]
-    public async Task Whoever_waits_hears_that_the_store_was_closed_also_without_a_watch()
+    public async Task Closing_the_store_wakes_a_waiter_even_if_its_set_has_no_watches()
     {
         OneMember member = await OneMember.OpenAsync();
         using WatchSet watches = member.Store.OpenWatches();
@@ -110,7 +110,7 @@ public sealed class WatchSetTests
     }
 
     [Fact]
-    public async Task Watches_of_the_same_keys_get_what_their_own_options_ask_for()
+    public async Task Watches_of_the_same_keys_each_apply_their_own_options()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync(["k0", "k1"]);
@@ -132,7 +132,7 @@ public sealed class WatchSetTests
     }
 
     [Fact]
-    public async Task A_watch_of_no_keys_takes_nothing_from_one_without_an_end()
+    public async Task A_watch_of_an_empty_range_does_not_interfere_with_an_unbounded_watch()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using WatchSet watches = member.Store.OpenWatches();

@@ -33,7 +33,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_misses_nothing_between_being_asked_for_and_being_waited_for()
+    public async Task A_watch_misses_nothing_between_its_creation_and_its_first_enumeration()
     {
         await using OneMember member = await OneMember.OpenAsync();
         IAsyncEnumerable<WatchBatch> watch = member.Store.WatchAsync(KeyRange.All);
@@ -47,7 +47,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_that_reports_progress_says_how_far_it_has_read_where_nothing_concerned_it()
+    public async Task A_watch_reports_progress_over_history_that_has_no_matching_events()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "b", "c");
@@ -112,7 +112,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task A_watch_behind_a_compaction_is_told_so()
+    public async Task A_watch_from_a_compacted_revision_throws_CompactedException()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "b", "c");
@@ -127,7 +127,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task Ranges_and_filters_leave_out_what_is_not_wanted()
+    public async Task A_watch_omits_events_outside_its_range_or_excluded_by_its_filters()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a1", "b1", "a2");
@@ -141,7 +141,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task Previous_pairs_come_when_asked_for()
+    public async Task Events_include_previous_values_when_requested()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync("a", "a");
@@ -160,7 +160,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task Closing_the_store_and_cancelling_end_a_watch()
+    public async Task A_watch_ends_when_it_is_cancelled_or_the_store_closes()
     {
         OneMember member = await OneMember.OpenAsync();
         using CancellationTokenSource cancellation = new();

@@ -9,19 +9,19 @@ namespace RaftKv.Tests.Objects.Shapes;
 public sealed class ObjectShapeTests
 {
     [Fact]
-    public Task With_default_options() => CheckAllAsync<PlainJson>();
+    public Task Unsafe_state_shapes_are_detected_with_default_options() => CheckAllAsync<PlainJson>();
 
     [Fact]
-    public Task With_web_options_and_enum_names() => CheckAllAsync<WebJson>();
+    public Task Unsafe_state_shapes_are_detected_with_web_options_and_enum_names() => CheckAllAsync<WebJson>();
 
     [Fact]
-    public Task With_default_values_left_out() => CheckAllAsync<SparseJson>();
+    public Task Unsafe_state_shapes_are_detected_with_default_values_omitted() => CheckAllAsync<SparseJson>();
 
     [Fact]
-    public Task With_nulls_left_out_and_named_floating_point_values() => CheckAllAsync<LenientJson>();
+    public Task Unsafe_state_shapes_are_detected_with_nulls_omitted_and_named_floating_point_values() => CheckAllAsync<LenientJson>();
 
     [Fact]
-    public async Task A_member_that_is_unsafe_by_its_type_is_named_before_the_first_command()
+    public async Task A_member_with_an_unsafe_type_is_reported_before_the_first_command()
     {
         await using OneMember member = await OneMember.OpenAsync();
 
