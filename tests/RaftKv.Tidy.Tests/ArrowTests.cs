@@ -30,7 +30,7 @@ public sealed class ArrowTests
         ["RaftKv.Hosting", "RaftKv.Client", "RaftKv.Etcd", "RaftKv.Cli", "RaftKv.OpenTelemetry", "RaftKv.FusionCache", "RaftKv.Orleans"];
 
     [Fact]
-    public void Arrows_between_products_run_one_way_and_the_leaves_never_meet()
+    public void Project_references_follow_the_allowed_dependency_graph()
     {
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj"))
@@ -48,7 +48,7 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Libraries_depend_on_the_shared_framework_abstractions_and_one_codec_only()
+    public void Libraries_depend_only_on_the_shared_framework_abstractions_and_one_codec()
     {
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj").Where(file => !Hosts.Contains(Path.GetFileNameWithoutExtension(file))))
@@ -65,7 +65,7 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Source_files_are_compiled_into_one_project_except_those_that_both_leaves_need()
+    public void Only_Raft_and_Storage_compile_shared_source_files()
     {
         string[] shared = [.. Repository.Files("src/Shared/").Select(file => "../" + file["src/".Length..]).Order(StringComparer.Ordinal)];
         foreach (string project in Repository.Files("src/", ".csproj"))
@@ -76,7 +76,7 @@ public sealed class ArrowTests
     }
 
     [Fact]
-    public void Internals_are_visible_only_along_the_arrows_and_to_the_tests_of_those_projects()
+    public void Internals_are_visible_only_to_dependent_projects_and_their_tests()
     {
         List<string> wrong = [];
         foreach (string project in Repository.Files("src/", ".csproj"))

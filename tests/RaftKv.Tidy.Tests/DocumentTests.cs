@@ -78,7 +78,7 @@ public sealed partial class DocumentTests
     }
 
     [Fact]
-    public void The_architecture_draws_every_project()
+    public void The_architecture_page_lists_every_project()
     {
         string drawing = Repository.Read("docs/internals/architecture.md");
         Offenders.None(Repository.Files("src/", ".csproj").Select(file => Path.GetFileNameWithoutExtension(file))

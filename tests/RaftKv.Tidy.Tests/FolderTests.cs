@@ -11,7 +11,7 @@ namespace RaftKv.Tidy;
 public sealed class FolderTests
 {
     [Fact]
-    public void Folders_of_a_project_do_not_depend_on_each_other_in_a_circle()
+    public void Folders_of_a_project_have_no_dependency_cycles()
     {
         List<string> circles = [];
         int looked = 0;

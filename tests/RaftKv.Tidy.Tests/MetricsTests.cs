@@ -8,7 +8,7 @@ public sealed partial class MetricsTests
     private const string Page = "docs/operating/metrics.md";
 
     [Fact]
-    public void Every_metric_activity_and_tag_is_on_the_page_and_every_one_on_the_page_exists()
+    public void The_documented_metrics_activities_and_tags_match_the_source()
     {
         HashSet<string> used = [.. Repository.Files("src/", ".cs")
             .SelectMany(file => QuotedName().Matches(Repository.Read(file)).Select(match => match.Groups[1].Value))];
@@ -20,7 +20,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public void Every_metric_has_the_unit_that_the_page_gives()
+    public void Every_metric_has_its_documented_unit()
     {
         Dictionary<string, string> told = MetricRow().Matches(Repository.Read(Page))
             .ToDictionary(match => match.Groups[1].Value, match => match.Groups[2].Value);
@@ -31,7 +31,7 @@ public sealed partial class MetricsTests
     }
 
     [Fact]
-    public void Every_log_event_is_on_the_page_with_its_level_and_has_an_id_of_its_own()
+    public void Every_log_event_has_a_unique_ID_and_is_documented_with_its_level()
     {
         string[] used = [.. Repository.Files("src/", ".cs")
             .SelectMany(file => LogMessage().Matches(Repository.Read(file)).Select(match => $"{match.Groups[1].Value} {match.Groups[2].Value}"))];

@@ -6,13 +6,13 @@ namespace RaftKv.Tidy;
 public sealed class MutantCatalogTests
 {
     [Fact]
-    public void Every_replacement_has_exactly_one_place() => Offenders.None(new MutatedSource(Catalog.Read()).Errors);
+    public void Every_mutant_replacement_matches_exactly_one_location() => Offenders.None(new MutatedSource(Catalog.Read()).Errors);
 
     [Theory]
     [InlineData("Voting.cs", "no such text", "0 times")]
     [InlineData("Voting.cs", "protocol", "times, not once")]
     [InlineData("Gone.cs", "protocol", "no such file")]
-    public void A_replacement_without_a_place_is_reported_with_its_mutant_and_file(string file, string old, string reason)
+    public void A_replacement_without_a_match_is_reported_with_its_mutant_and_file(string file, string old, string reason)
     {
         string error = Assert.Single(new MutatedSource([new Mutant("RaftKv.Raft", "Lost", 1, [new Replacement(file, old, "$on")])]).Errors);
 
@@ -21,7 +21,7 @@ public sealed class MutantCatalogTests
     }
 
     [Fact]
-    public void The_product_knows_nothing_of_mutants() =>
+    public void Product_source_does_not_mention_mutants() =>
         Offenders.None(Repository.Files("src/", ".cs", ".csproj", ".props", ".targets")
             .Where(file => Repository.Read(file).Contains("mutant", StringComparison.OrdinalIgnoreCase)));
 }

@@ -13,7 +13,7 @@ public sealed class PlumbingTests
     [InlineData("RaftKv.Node", "RaftKv.Node.Driver")]
     [InlineData("RaftKv.Node", "RaftKv.Node.Persistence")]
     [InlineData("RaftKv.EtcdFiles", "RaftKv.EtcdFiles")]
-    public void Public_plumbing_is_hidden_from_editors(string assembly, string space)
+    public void Public_infrastructure_types_are_hidden_from_IntelliSense(string assembly, string space)
     {
         Type[] types =
         [

@@ -33,7 +33,7 @@ public sealed class PurityTests
     [Theory]
     [InlineData("RaftKv.Raft", "RaftKv.Storage")]
     [InlineData("RaftKv.Storage", "RaftKv.Raft")]
-    public void The_leaves_do_not_reference_each_other(string leaf, string other)
+    public void Raft_and_Storage_do_not_reference_each_other(string leaf, string other)
     {
         using PEReader file = Open(leaf);
         MetadataReader metadata = file.GetMetadataReader();

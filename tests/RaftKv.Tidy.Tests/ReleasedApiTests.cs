@@ -42,7 +42,7 @@ public sealed class ReleasedApiTests
 
     [Theory]
     [MemberData(nameof(Released))]
-    public void Released_interfaces_and_base_classes_ask_nothing_more_of_who_implements_them(string archive, string project)
+    public void Released_interfaces_and_base_classes_gain_no_abstract_members(string archive, string project)
     {
         string[] released = ReadReleased(archive, project);
         List<string> wrong = [];
@@ -62,7 +62,7 @@ public sealed class ReleasedApiTests
 
     [Theory]
     [MemberData(nameof(Released))]
-    public void Released_types_require_nothing_more_of_who_creates_them(string archive, string project)
+    public void Released_types_gain_no_required_properties(string archive, string project)
     {
         string[] released = ReadReleased(archive, project);
         Offenders.None(ReleasedTypes(project, released).SelectMany(type => type.GetProperties(Declared)

@@ -39,17 +39,17 @@ public sealed partial class SourceTests
     }
 
     [Fact]
-    public void Lines_fit_a_screen() =>
+    public void No_line_exceeds_the_length_limit() =>
         Offenders.None(Lines(".cs").Where(line => line.Text.Length > LineLengthMax).Select(line => $"{line.File}:{line.Number}"));
 
     [Fact]
-    public void Nothing_is_left_behind_for_later() =>
+    public void No_file_contains_a_marker_of_unfinished_work() =>
         Offenders.None(Lines(".cs", ".md", ".props", ".csproj")
             .Where(line => line.File != "tests/RaftKv.Tidy.Tests/SourceTests.cs" && LeftBehind().IsMatch(line.Text))
             .Select(line => $"{line.File}:{line.Number}: {line.Text.Trim()}"));
 
     [Fact]
-    public void Nothing_waits_by_the_clock_in_products_and_tests() =>
+    public void Product_and_test_code_never_sleeps() =>
         Offenders.None(Lines(".cs")
             .Where(line => !line.File.StartsWith("benchmarks/", StringComparison.Ordinal)
                 && line.File != "tests/RaftKv.Tidy.Tests/SourceTests.cs" && Sleeps().IsMatch(line.Text))
@@ -80,7 +80,7 @@ public sealed partial class SourceTests
     }
 
     [Fact]
-    public void Folders_are_at_most_two_levels_deep_and_files_carry_their_main_types_name()
+    public void Folders_are_at_most_two_levels_deep_and_files_are_named_after_their_main_type()
     {
         List<string> wrong = [];
         foreach (string file in Repository.Files("src/", ".cs"))
