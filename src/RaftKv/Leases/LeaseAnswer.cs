@@ -1,17 +1,17 @@
 namespace RaftKv.Leases;
 
-/// <summary>How a question about a lease ended.</summary>
+/// <summary>The result of a request about a lease.</summary>
 internal enum LeaseVerdict : byte
 {
-    /// <summary>The leader does not lead, or no more: another one is to be asked.</summary>
+    /// <summary>The member is not the leader, so the request must be sent again.</summary>
     AskAgain = 0,
 
-    /// <summary>It lives, and was kept alive if that was asked for.</summary>
+    /// <summary>The lease exists, and was renewed if that was requested.</summary>
     Lives = 1,
 
-    /// <summary>There is none.</summary>
+    /// <summary>The lease does not exist.</summary>
     NotFound = 2,
 }
 
-/// <summary>A leader's answer about one lease; times in milliseconds.</summary>
+/// <summary>The leader's response about one lease. Times are in milliseconds.</summary>
 internal readonly record struct LeaseAnswer(LeaseVerdict Verdict, long TimeToLive, long Remaining);

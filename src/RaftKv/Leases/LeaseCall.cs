@@ -1,15 +1,15 @@
 namespace RaftKv.Leases;
 
-/// <summary>A question that only the leader can answer: what is left of a lease, or to keep it alive.</summary>
+/// <summary>A request that only the leader can serve: to renew a lease, or to report its remaining time.</summary>
 internal abstract class LeaseCall(long id, bool keepsAlive)
 {
     public long Id => id;
 
     public bool KeepsAlive => keepsAlive;
 
-    /// <summary>Whether nobody waits for the answer any more.</summary>
+    /// <summary>Whether the caller has stopped waiting.</summary>
     public abstract bool IsOver { get; }
 
-    /// <summary>Takes the answer. Called once for each time that it was asked, with no lock held.</summary>
+    /// <summary>Receives the response. It is called once for each attempt, with no lock held.</summary>
     public abstract void End(in LeaseAnswer answer);
 }

@@ -3,16 +3,15 @@ using RaftKv.Commands;
 namespace RaftKv.Leases;
 
 /// <summary>
-/// What members tell each other of leases, as datagrams: a question about some leases, or the leader's answers in the same order. The sender
-/// numbers its questions.
+/// The datagrams that forward lease requests: a numbered request about some leases, and the leader's responses in the same order.
 /// </summary>
 /// <remarks>
-/// <code>version: 1 byte (1), kind: 1 byte (1 question, 2 answer), number: 8 bytes, count: varint, then for each
-/// question: lease: 8 bytes, whether to keep it alive: 1 byte; answer: verdict: 1 byte, time to live and remaining: varints, milliseconds.</code>
+/// <code>version: 1 byte (1), kind: 1 byte (1 request, 2 response), number: 8 bytes, count: varint, then for each
+/// request: lease: 8 bytes, whether to renew it: 1 byte; response: verdict: 1 byte, time to live and remaining: varints, milliseconds.</code>
 /// </remarks>
 internal static class LeaseMessage
 {
-    /// <summary>Most leases in one; with the largest numbers it fits a datagram.</summary>
+    /// <summary>The maximum number of leases in a message. It fits a datagram even with the largest values.</summary>
     public const int LeasesMax = 2048;
 
     private const byte Version = 1;
@@ -40,7 +39,7 @@ internal static class LeaseMessage
         }
     });
 
-    /// <summary>Reads one back: a question's leases, or a question's answers; both null when it is neither.</summary>
+    /// <summary>Decodes a request or a response. Both lists are null for any other datagram.</summary>
     public static (long Number, List<(long Id, bool KeepsAlive)>? Asked, List<LeaseAnswer>? Answers) Read(ReadOnlyMemory<byte> datagram)
     {
         WireReader reader = new(datagram);

@@ -4,12 +4,12 @@ using RaftKv.Raft;
 namespace RaftKv.Leases;
 
 /// <summary>
-/// Brings questions about leases to the leader, from whichever member they are asked on, and its answers back. Datagrams may be lost: what is not
-/// answered is asked again, of whoever leads then.
+/// Forwards lease requests from any member to the leader, and returns the responses. Datagrams can be lost, so a request without a response is sent
+/// again to the current leader.
 /// </summary>
 internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan timeout, TaskCreationOptions waiting)
 {
-    // What is asked meanwhile goes together with the next one.
+    // Datagrams in flight. Requests that arrive meanwhile are batched into the next one.
     private const int QuestionsMax = 8;
     private const long MillisToAnswer = 600;
 
@@ -19,7 +19,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     private readonly Dictionary<NodeId, (long Number, RemoteLeaseCalls Calls)[]> _served = [];
     private readonly List<LocalLeaseCall> _unasked = [];
 
-    // Nobody who was asked leads: asked again at once they would go round and round until somebody does.
+    // Refused by a member that is not the leader. They wait for the next tick, because an immediate retry would spin until there is a leader.
     private List<LocalLeaseCall> _later = [];
     private long _lastNumber;
     private bool _followsLeader;
@@ -44,10 +44,10 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
         return await call.Answer.WaitAsync(cancellationToken).InPlace();
     }
 
-    /// <summary>Asks again what was not answered, and gives up what has waited too long. Called several times a second.</summary>
+    /// <summary>Repeats requests without a response, and fails those past their deadline. Called several times a second.</summary>
     public void Tick() => Repeat(MillisToAnswer);
 
-    /// <summary>Takes what another member sent.</summary>
+    /// <summary>Takes a datagram from another member.</summary>
     public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         (long number, List<(long Id, bool KeepsAlive)>? asked, List<LeaseAnswer>? answers) = LeaseMessage.Read(datagram);
@@ -57,7 +57,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
             Take(number, answers);
     }
 
-    /// <summary>Ends every question, and refuses all later ones.</summary>
+    /// <summary>Fails all pending requests, and rejects later ones.</summary>
     public void Close(Exception reason)
     {
         LocalLeaseCall[] open;
@@ -164,7 +164,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
         }
     }
 
-    // A member asks few questions at a time: an old one that still waits has been asked again since.
+    // A member has few datagrams in flight, so an older request that still waits has been sent again since.
     private void Serve(NodeId from, long number, List<(long Id, bool KeepsAlive)> asked)
     {
         RemoteLeaseCalls calls = new(asked, answers => node.SendDatagram(from, LeaseMessage.Answer(number, answers)));

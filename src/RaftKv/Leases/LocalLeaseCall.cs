@@ -1,11 +1,11 @@
 namespace RaftKv.Leases;
 
-/// <summary>A question that somebody in this process awaits. It is asked until there is an answer, or its deadline has passed.</summary>
+/// <summary>A request of a caller in this process. It is repeated until it has a response, or its deadline has passed.</summary>
 /// <param name="id">The lease.</param>
-/// <param name="keepsAlive">Whether to keep it alive.</param>
+/// <param name="keepsAlive">Whether to renew it.</param>
 /// <param name="deadline">Timestamp of the node's clock.</param>
-/// <param name="waiting">How whoever awaits it goes on.</param>
-/// <param name="askAgain">Called when another member is to be asked.</param>
+/// <param name="waiting">Decides where the caller continues.</param>
+/// <param name="askAgain">Called when the request must be sent again.</param>
 internal sealed class LocalLeaseCall(
     long id, bool keepsAlive, long deadline, TaskCreationOptions waiting, Action<LocalLeaseCall> askAgain) : LeaseCall(id, keepsAlive)
 {

@@ -1,6 +1,6 @@
 namespace RaftKv.Leases;
 
-/// <summary>Questions that another member passed on together, and are answered together.</summary>
+/// <summary>Requests that another member forwarded in one datagram. They get one response.</summary>
 internal sealed class RemoteLeaseCalls
 {
     private readonly LeaseAnswer[] _answers;
@@ -17,7 +17,7 @@ internal sealed class RemoteLeaseCalls
 
     public IReadOnlyList<LeaseCall> Calls { get; }
 
-    /// <summary>Whether who asked has asked again since, or given up.</summary>
+    /// <summary>Whether the sender has repeated the requests or given up.</summary>
     public bool IsOver { get; set; }
 
     private void End(int place, in LeaseAnswer answer)
