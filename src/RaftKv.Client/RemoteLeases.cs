@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using Grpc.Core;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Messages;
+using RaftKv.Commands;
 using RaftKv.Etcd.Wire;
 using RaftKv.Leases;
 using LeaseStatus = RaftKv.Leases.LeaseStatus;
@@ -22,8 +23,10 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             LeaseGrantRequest request = new() { ID = lease, TTL = seconds };
             try
             {
-                LeaseGrantResponse granted = await calls.RunAsync(
-                    id == 0 ? CallKind.Repeatable : CallKind.Write, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
+                // The ID of a lease for expiring keys is random too, so it is safe to repeat the grant.
+                CallKind kind = id == 0 || ExpiryLeaseIds.Contains(id) ? CallKind.Repeatable : CallKind.Write;
+                LeaseGrantResponse granted =
+                    await calls.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
                 return new LeaseGrant { Id = lease, TimeToLive = TimeSpan.FromSeconds(granted.TTL), Revision = granted.Header?.Revision ?? 0 };
             }
             catch (RaftKvException taken) when (id == 0 && taken.Error == RaftKvError.LeaseTaken)
@@ -113,8 +116,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         }
     }
 
-    // Positive, as those that etcd draws.
-    private static long Draw() => Math.Max(1, BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
+    private static long Draw() => ExpiryLeaseIds.Outside(BinaryPrimitives.ReadInt64LittleEndian(RandomNumberGenerator.GetBytes(sizeof(long))));
 
     private static RaftKvException NotFound(long id) =>
         new($"There is no lease {id}: it has expired, was revoked or was never "

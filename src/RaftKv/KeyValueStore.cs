@@ -389,7 +389,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         if (serializable)
             await FreshenAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
         else
-            await _reader.BarrierAsync(cancellationToken).InPlace();
+            await ReadThread.AfterAsync(FreshenAsync(ReadOptions.Default, cancellationToken), _node, cancellationToken).InPlace();
         StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax));
         return result.Status == StoreStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.Accept(result).Operation!;
     }
@@ -575,9 +575,17 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private ValueTask FreshenAsync(ReadOptions read, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        StartupExpiry startup = _parts.Leases.Startup;
         if (!read.Serializable)
-            return _node.ReadBarrierAsync(cancellationToken);
-        return _node.IsOpen ? ValueTask.CompletedTask : _node.UntilOpenAsync(cancellationToken);
+            return startup.IsDone ? _node.ReadBarrierAsync(cancellationToken) : FreshenFirstAsync(cancellationToken);
+        return startup.DelaysLocalRead() ? startup.WaitIfAloneAsync(cancellationToken) : ValueTask.CompletedTask;
+    }
+
+    // The read needs a barrier of its own, because the shared wait may have begun before the call.
+    private async ValueTask FreshenFirstAsync(CancellationToken cancellationToken)
+    {
+        await _node.ReadBarrierAsync(cancellationToken).InPlace();
+        await _parts.Leases.Startup.WaitAsync(cancellationToken).InPlace();
     }
 
     // What follows an await in an iterator is the caller's code, which must not run on the library's threads.

@@ -48,7 +48,8 @@ internal sealed class StoreParts
         TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
         GivenLeaseTime = leaseTime == node.Time ? null : leaseTime;
         Leases = new StoreLeases(node, machine, Reader, Proposer, options.RequestTimeout, GivenLeaseTime);
-        Expiring = new ExpiringWrites(Rules, Proposer, new SharedLeases(Leases, GivenLeaseTime ?? node.Time));
+        Expiring = new ExpiringWrites(Rules, Proposer, new SharedLeases(Leases, GivenLeaseTime ?? node.Time, node.DrawNumber));
+        Proposer.Startup = Leases.Startup;
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
@@ -58,7 +59,11 @@ internal sealed class StoreParts
         ObjectOperations = new ObjectOperations(Objects);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms);
         node.ReceiveDatagrams(RouteDatagram);
-        node.Opened = () => _metrics = new StoreMetrics(machine, Watches, () => Leases.Expired, () => Backups?.Status, options, node.Status.NodeId);
+        node.Opened = () =>
+        {
+            _metrics = new StoreMetrics(machine, Watches, () => Leases.Expired, () => Backups?.Status, options, node.Status.NodeId);
+            Leases.Start();
+        };
         Completion = FollowNodeAsync();
         // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
         _ = Completion.ContinueWith(
@@ -150,10 +155,11 @@ internal sealed class StoreParts
     }
 
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
-    public Task CloseAsync()
+    public async Task CloseAsync()
     {
         Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.MemberTime.GetTimestamp()), 0);
-        return Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups);
+        await Leases.SaveTimesAsync(_options.StopTimeout / 4).InPlace();
+        await (Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups)).InPlace();
     }
 
     private ObjectHost HostObjects() => new()

@@ -6,6 +6,7 @@ using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
+using RaftKv.Tests.Leases.Simulation;
 using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
@@ -49,6 +50,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
+        : mutant.Name.StartsWith("Expiry", StringComparison.Ordinal) ? ExpiryStory.Run(seed)
         : mutant.Project == "RaftKv.Hosting" ? JobStory.Run(seed)
         : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;
 

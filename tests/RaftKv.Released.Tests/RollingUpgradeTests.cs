@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Net;
 using System.Text.Json.Nodes;
 using RaftKv.Client;
@@ -62,6 +63,38 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => watching);
         Assert.False(held.Lost.IsCancellationRequested);
         await AllHoldTheSameAsync(last);
+    }
+
+    [Fact, Long]
+    public async Task Leases_and_expiring_keys_keep_their_remaining_time_and_then_expire()
+    {
+        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
+        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.Patience });
+        (TimeSpan brief, TimeSpan month) = (TimeSpan.FromSeconds(10), TimeSpan.FromDays(30));
+        Stopwatch watch = Stopwatch.StartNew();
+        long lasting = (await client.Leases.GrantAsync(month)).Id;
+        // The last release's own client attaches an expiring key to an ordinary lease.
+        await client.PutAsync("leased", "", new PutOptions { Lease = (await client.Leases.GrantAsync(brief)).Id });
+        await client.PutAsync("expiring", "", new PutOptions { TimeToLive = brief });
+
+        for (int member = 0; member < 3; member++)
+        {
+            await _members[member]!.TerminateAsync();
+            await StartAsync(member, ServerProcess.RaftKv);
+            await CountAsync();
+        }
+
+        await Until.True(async () => await CountAsync() == 0, "both keys expire");
+        Assert.InRange((await client.Leases.GetAsync(lasting))!.Remaining, month - watch.Elapsed - TimeSpan.FromSeconds(1), month);
+
+        async Task<long> CountAsync()
+        {
+            long count = await client.CountAsync(KeyRange.All);
+            Assert.True(count == 2 || watch.Elapsed >= brief, "A key has expired early.");
+            return count;
+        }
     }
 
     public async ValueTask DisposeAsync()

@@ -13,7 +13,7 @@ namespace RaftKv.Hosting.Caching;
 /// </summary>
 internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvider time) : IDistributedCache
 {
-    private readonly SharedLeases _leases = new(store.Leases, time);
+    private readonly SharedLeases _leases = new(store.Leases, time) { StepsPerTimeToLive = 16 };
     private readonly byte[] _prefix = Encoding.UTF8.GetBytes(prefix);
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();

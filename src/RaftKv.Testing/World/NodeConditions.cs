@@ -24,6 +24,9 @@ public sealed class NodeConditions
     /// <value>Default false.</value>
     public bool DiskHangs { get; set; }
 
+    /// <summary>How far the wall clock is ahead of the simulation's time, in microseconds. It keeps running while the member is down.</summary>
+    internal long WallClockErrorMicros { get; set; }
+
     /// <summary>The time that every flush of the log takes in addition, in microseconds.</summary>
     internal long FlushMicros { get; set; }
 }

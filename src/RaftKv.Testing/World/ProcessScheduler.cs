@@ -19,7 +19,6 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
     private readonly Dictionary<ExecutorKind, SimulatedExecutor> _executors = [];
     private long _readAt = cluster.NowMicros;
     private long _micros;
-    private long _jumped;
 
     private long FlushMicros => node.Conditions.FlushMicros;
 
@@ -33,13 +32,10 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
         return _micros;
     }
 
-    public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(GetTimestamp() + _jumped);
+    public override DateTimeOffset GetUtcNow() => _epoch.AddMicroseconds(cluster.NowMicros + node.Conditions.WallClockErrorMicros);
 
     public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) =>
         _executors[kind] = new SimulatedExecutor(this, kind, failed);
-
-    /// <summary>Sets the time of day forward.</summary>
-    public void Jump(long micros) => _jumped += micros;
 
     /// <summary>Runs the jobs that wait for an executor now.</summary>
     public void RunAll(ExecutorKind kind) => _executors[kind].RunAll();

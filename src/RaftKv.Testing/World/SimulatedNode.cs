@@ -181,7 +181,7 @@ public sealed class SimulatedNode : INetworkMember
     public void JumpClock(int ticks)
     {
         _cluster.Note(Id, "jump", ticks);
-        _process?.Scheduler.Jump(ticks * _cluster.Options.TickMicros);
+        Conditions.WallClockErrorMicros += ticks * _cluster.Options.TickMicros;
         for (int i = 0; i < ticks && _process is { IsPaused: false } process; i++)
             process.Input(TickInput.Instance);
     }

@@ -3,6 +3,7 @@ using System.Runtime.CompilerServices;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Housekeeping;
+using RaftKv.Leases;
 using RaftKv.Node;
 using RaftKv.Transactions;
 
@@ -30,6 +31,9 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
 
     // Of large commands that are encoded and have no answer yet.
     private long _largeBytes;
+
+    /// <summary>Delays the first writes that read keys. It is set later, because it needs this object.</summary>
+    public StartupExpiry? Startup { get; set; }
 
     /// <summary>The largest command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
@@ -111,6 +115,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
+                if (Startup?.Delays(command) == true)
+                    await Startup.WaitAsync(cancellationToken).InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try

@@ -45,6 +45,7 @@ internal static class CommandCodec
     private const byte ChangeAlarmTag = 13;
     private const byte PlaceBlobsTag = 14;
     private const byte LoadTag = 15;
+    private const byte ReadClockTag = 16;
 
     private const byte KeepsValueFlag = 2;
     private const byte KeepsLeaseFlag = 4;
@@ -57,7 +58,8 @@ internal static class CommandCodec
     {
         <= CompactTag => MachineFormat.First,
         <= PlaceBlobsTag => MachineFormat.Second,
-        _ => MachineFormat.Fourth,
+        LoadTag => MachineFormat.Fourth,
+        _ => MachineFormat.Sixth,
     };
 
     /// <summary>Counts the bytes of a command, which is then written by <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
@@ -146,6 +148,7 @@ internal static class CommandCodec
         RevokeLeaseTag => new RevokeLeaseCommand(reader.Fixed()),
         ChangeRecordsTag => new ChangeRecordsCommand(ReadChanges(ref reader)),
         ReadLeasesTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader)),
+        ReadClockTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader), ClockReading.Read(ref reader)),
         ChangeAlarmTag => ReadAlarm(ref reader),
         PlaceBlobsTag => ReadBlobs(ref reader),
         LoadTag => new LoadCommand(reader.Bytes(), reader.Varint(long.MaxValue), reader.Bytes()),
@@ -203,9 +206,10 @@ internal static class CommandCodec
                 WriteChanges(writer, change.Changes);
                 break;
             case ReadLeasesCommand read:
-                Tag(writer, ReadLeasesTag);
+                Tag(writer, read.Clock is null ? ReadLeasesTag : ReadClockTag);
                 writer.Varint(read.Term);
                 WriteReadings(writer, read.Readings);
+                read.Clock?.Write(writer);
                 break;
             case ChangeAlarmCommand alarm:
                 Tag(writer, ChangeAlarmTag);
@@ -433,7 +437,7 @@ internal static class CommandCodec
         return changes;
     }
 
-    private static void WriteReadings(WireWriter writer, IReadOnlyList<LeaseReading> readings)
+    public static void WriteReadings(WireWriter writer, IReadOnlyList<LeaseReading> readings)
     {
         writer.Varint(readings.Count);
         foreach (LeaseReading reading in readings)
@@ -444,12 +448,12 @@ internal static class CommandCodec
         }
     }
 
-    private static List<LeaseReading> ReadReadings(ref WireReader reader)
+    public static List<LeaseReading> ReadReadings(ref WireReader reader, long remainingMax = long.MaxValue)
     {
         int count = reader.Count(ListMax);
         List<LeaseReading> readings = new(Math.Min(count, TrustedCapacity));
         for (int i = 0; i < count && !reader.Failed; i++)
-            readings.Add(new LeaseReading(reader.Fixed(), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue)));
+            readings.Add(new LeaseReading(reader.Fixed(), reader.Varint(long.MaxValue), reader.Varint(remainingMax)));
         return readings;
     }
 

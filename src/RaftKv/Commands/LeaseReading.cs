@@ -1,11 +1,14 @@
 namespace RaftKv.Commands;
 
-/// <summary>What a leader's clock says of a lease.</summary>
+/// <summary>A lease's remaining time, as a leader measured it.</summary>
 /// <param name="Id">The lease.</param>
-/// <param name="Grant">The log entry that granted it, so that no other one of the same id is meant.</param>
-/// <param name="Remaining">What is left of it, in milliseconds; 0: it has ended.</param>
+/// <param name="Grant">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
+/// <param name="Remaining">Milliseconds; 0 if the lease has expired, or <see cref="Held"/>.</param>
 internal readonly record struct LeaseReading(long Id, long Grant, long Remaining)
 {
-    /// <summary>What it takes in a command at most.</summary>
+    /// <summary>The maximum size of a reading in a command.</summary>
     public const int BytesMax = 26;
+
+    /// <summary>The leader may renew the lease without a log entry, so the next leader must give it its full time to live.</summary>
+    public const long Held = ClockTime.MillisMax;
 }

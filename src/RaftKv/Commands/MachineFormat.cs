@@ -23,8 +23,11 @@ internal static class MachineFormat
     /// <summary>No command: a session that drops the response of a write keeps whether the write changed a key.</summary>
     public const int Fifth = 5;
 
+    /// <summary>The cluster's clock (<see cref="ClockRecord"/>), and deadlines of leases on that clock.</summary>
+    public const int Sixth = 6;
+
     /// <summary>The newest one that this build speaks.</summary>
-    public const int Newest = Fifth;
+    public const int Newest = Sixth;
 
     /// <summary>
     /// The format of the store's file while a format of the machine is active: one that whoever speaks the latter reads, so that state may be sent to

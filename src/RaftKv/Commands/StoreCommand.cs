@@ -76,11 +76,13 @@ internal sealed class RevokeLeaseCommand(long lease) : StoreCommand
 }
 
 /// <summary>
-/// Tells all members what a leader's clock says of some leases. It counts only in the term in which it was read: another leader may have
-/// kept them alive since.
+/// Replicates the remaining times of some leases and, from format 6 on, the cluster's clock. It takes effect only in the term in which the leader
+/// measured them, because another leader may have renewed the leases since.
 /// </summary>
-internal sealed class ReadLeasesCommand(long term, IReadOnlyList<LeaseReading> readings) : StoreCommand
+internal sealed class ReadLeasesCommand(long term, IReadOnlyList<LeaseReading> readings, ClockReading? clock = null) : StoreCommand
 {
+    public ClockReading? Clock => clock;
+
     public long Term => term;
 
     public IReadOnlyList<LeaseReading> Readings => readings;

@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Records;
@@ -34,11 +35,15 @@ public sealed class StoreImage : IDisposable
     public void ReadVersionsUnsorted(VersionVisitor visit) => _view.ReadVersionsUnsorted(visit);
 
     /// <summary>Lists the leases. Each has its time to live, and the remaining time that a leader last recorded.</summary>
-    public IReadOnlyList<ImageLease> ListLeases() =>
-    [
-        .. LeaseRecord.ReadAll(_view).Select(lease => new ImageLease(
-            lease.Id, TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive), TimeSpan.FromMilliseconds(lease.Record.Value.Remaining))),
-    ];
+    public IReadOnlyList<ImageLease> ListLeases()
+    {
+        ClockTime clock = ClockRecord.Read(_view).Reading.Time;
+        // An overdue lease keeps a millisecond, because etcd reads a remaining time of zero as the full time to live.
+        return LeaseRecord.ReadAll(_view).ConvertAll(lease => new ImageLease(
+            lease.Id,
+            TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive),
+            TimeSpan.FromMilliseconds(Math.Max(1, lease.Record.Value.RemainingAt(clock.For(lease.Id))))));
+    }
 
     /// <summary>Lists the active alarms.</summary>
     public IReadOnlyList<StoreAlarm> ListAlarms() => StoredAlarms.ReadAll(_view);

@@ -6,8 +6,8 @@ namespace RaftKv.Leases;
 /// </summary>
 /// <remarks>
 /// A lease lasts at least its time to live, measured from when the last grant or keep-alive was sent, even across leader changes. It may last
-/// slightly longer, because the leader checks for expiry several times a second. A leader change can extend it by up to two fifths of its time to
-/// live. To be sure that a lease is still valid, start your timer before the keep-alive call.
+/// slightly longer, because the leader checks for expiry several times a second. A crash of the leader can extend it by up to a minute. Time
+/// without a leader does not count. To be sure that a lease is still valid, start your timer before the keep-alive call.
 /// </remarks>
 public interface ILeases
 {
@@ -27,7 +27,7 @@ public interface ILeases
     /// </exception>
     ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default);
 
-    /// <summary>Renews a lease for its full time to live. This usually needs no log write.</summary>
+    /// <summary>Renews a lease for its full time to live. Frequent renewals need no log write.</summary>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.LeaseNotFound"/>, the lease has expired, was revoked or never existed. With any other error, no leader responded
     /// in time, and the lease may still be valid.

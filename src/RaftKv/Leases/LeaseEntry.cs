@@ -1,41 +1,100 @@
+using RaftKv.Commands;
 using RaftKv.Machine;
 
 namespace RaftKv.Leases;
 
-/// <summary>A lease as the leader keeps it. Times are those of <see cref="LeaseTime"/>, in milliseconds.</summary>
-internal sealed class LeaseEntry(long id, in LeaseRecord record, long now)
+/// <summary>A lease in the leader's memory. Times are milliseconds of the local <see cref="LeaseTime"/>, on the scale that the lease uses.</summary>
+/// <remarks>
+/// The log either has a deadline for the lease, or says that the lease is held. A held lease is renewed without log entries, so the next leader
+/// gives it its full time to live. The log gets its deadline when the renewals stop.
+/// </remarks>
+internal sealed class LeaseEntry
 {
-    // Whoever keeps a lease alive does so after a third of its time as a rule, and costs no entry of the log.
-    private const int QuietTenths = 4;
+    /// <summary>The value of <see cref="Recorded"/> for a held lease.</summary>
+    public const long Held = long.MaxValue;
+
+    // Holders usually renew after a third of the time to live, which then needs no log entry.
+    private const int HeldTenths = 4;
+
+    // A crash of the leader can extend a held lease by this much. With an election, it stays below a minute.
+    private const long HeldMillisMax = 45_000;
+
     private const long StepMillisMin = 1000;
+    private const long SlackMillisMin = 250;
 
-    public long Id => id;
+    // The remaining time that the log was last given.
+    private long _recordedRemaining;
 
-    public long Grant { get; } = record.Grant;
+    /// <param name="id">The lease.</param>
+    /// <param name="record">Its stored state.</param>
+    /// <param name="now">The local time.</param>
+    /// <param name="clock">The time on the cluster's clock.</param>
+    public LeaseEntry(long id, in LeaseRecord record, long now, long clock)
+    {
+        (Id, Grant, TimeToLive) = (id, record.Grant, record.TimeToLive);
+        HasInheritedDeadline = record.Deadline is not null;
+        _recordedRemaining = record.RemainingAt(clock);
+        Deadline = now + _recordedRemaining;
+        // This leader's clock may be behind the next one's estimate, so no renewal may rely on an earlier leader's deadline.
+        Recorded = HasInheritedDeadline || record.Remaining < TimeToLive ? long.MinValue : Held;
+        IsStale = !HasInheritedDeadline && Recorded != Held;
+    }
 
-    public long TimeToLive { get; } = record.TimeToLive;
+    public long Id { get; }
 
-    /// <summary>When it ends.</summary>
-    public long Deadline { get; set; } = now + record.Remaining;
+    public long Grant { get; }
 
-    /// <summary>The least that the other members may hold to be left of it; below the whole time they must be told that it was kept alive.</summary>
-    public long Replicated { get; set; } = record.Remaining;
+    public long TimeToLive { get; }
 
-    /// <summary>Whether the log is being asked to end it: nobody is told any more that it lives.</summary>
-    public bool IsEnding { get; set; }
+    public bool CountsDowntime => ExpiryLeaseIds.Contains(Id);
 
-    /// <summary>Whether it is gone.</summary>
-    public bool IsGone { get; set; }
+    /// <summary>When the lease expires.</summary>
+    public long Deadline { get; private set; }
 
-    public bool IsWhole => Replicated >= TimeToLive;
+    /// <summary>The next leader keeps the lease at least until this time. A renewal beyond it must go through the log.</summary>
+    public long Recorded { get; set; }
 
-    /// <summary>The others are told what is left once it is no more than this, so that a change of leader does not begin it anew.</summary>
-    private long NextTold => IsWhole
-        ? TimeToLive - (TimeToLive / 10 * QuietTenths)
-        : Replicated - Math.Max(StepMillisMin, TimeToLive / 8);
+    /// <summary>Whether the log needs the deadline as soon as possible.</summary>
+    public bool IsStale { get; set; }
 
-    public bool MustBeTold(long now) => Deadline - now <= NextTold;
+    /// <summary>Whether the lease existed before this term, and has not been renewed in it.</summary>
+    public bool IsInherited { get; set; }
 
-    /// <summary>When to look at it again.</summary>
-    public long Due => Deadline - Math.Max(0, NextTold);
+    /// <summary>Whether the deadline still comes from a stored deadline of an earlier leader.</summary>
+    public bool HasInheritedDeadline { get; private set; }
+
+    /// <summary>Whether its expiry has been proposed. Requests then wait for the result.</summary>
+    public bool IsExpiring { get; set; }
+
+    /// <summary>Its current place in the table's queue, or null. Other places are outdated.</summary>
+    public long? QueuedAt { get; set; }
+
+    /// <summary>Whether the last renewal came so soon after the one before that the lease should be held.</summary>
+    public bool IsRenewedOften { get; private set; }
+
+    /// <summary>Added to the logged deadline of a lease of expiring keys, so that the next puts renew it without a log entry.</summary>
+    public long Slack => CountsDowntime ? SlackMillisMin + (TimeToLive / 1000) : 0;
+
+    public void Renew(long now)
+    {
+        IsRenewedOften = now - (Deadline - TimeToLive) < HeldMillisMax;
+        Deadline = Math.Max(Deadline, now + TimeToLive);
+        (IsInherited, HasInheritedDeadline) = (false, false);
+    }
+
+    public void Shorten(long deadline) => Deadline = Math.Min(Deadline, deadline);
+
+    /// <summary>Notes that the log is being given the remaining time.</summary>
+    public void MarkRecorded(long now) => (IsStale, _recordedRemaining) = (false, Deadline - now);
+
+    /// <summary>When the lease must be recorded or expired.</summary>
+    /// <param name="hasClock">Whether the log has a clock. Without one, it holds a remaining time, which has to be written again and again.</param>
+    public long Due(bool hasClock)
+    {
+        if (IsStale || (hasClock && CountsDowntime && Recorded == Held))
+            return long.MinValue;
+        if (Recorded == Held)
+            return Deadline - TimeToLive + Math.Min(TimeToLive * HeldTenths / 10, hasClock ? HeldMillisMax : long.MaxValue);
+        return hasClock ? Deadline : Math.Min(Deadline, Deadline - _recordedRemaining + Math.Max(StepMillisMin, TimeToLive / 8));
+    }
 }

@@ -3,98 +3,165 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
-using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Leases;
 
 /// <summary>
-/// Keeps the time of all leases while this member leads. Keeping one alive moves a deadline in memory; what a new leader would have to know, and
-/// what has ended, goes through the log, many leases at a time.
+/// Renews and expires leases while this member is the leader, and follows the cluster's clock while it is not. <see cref="LeaderLeases"/> decides
+/// what is logged.
 /// </summary>
 /// <remarks>
-/// Nothing is answered and nothing ends before an entry of the own term is applied here, for only then all is known that others granted. That a lease
-/// lives is told once a majority has confirmed, after the question came, that this member still leads: whoever leads next begins to count later. What
-/// the log is told counts in this term alone, and one such entry is under way at a time, so that none overtakes another.
+/// The keeper starts only after an entry of its own term is applied, because it then knows all earlier grants. It acknowledges a renewal after a
+/// quorum has confirmed its leadership, so the next leader starts to count later. Its log entries take effect only in its own term. One is in flight
+/// at a time, so that they stay in order.
 /// </remarks>
-internal sealed class LeaseKeeper(
-    IRaftNode node, StoreReader reader, Func<StoreCommand, ValueTask<StoreResult>> propose, int requestBytesMax, TimeProvider? given = null)
+internal sealed class LeaseKeeper
 {
+    // Leaves room in a command for the clock.
+    private const int CommandOverheadBytes = 256;
 
-    // Their keys are deleted in one go, and what is committed behind waits.
-    private const int EndingsMax = 1000;
-
-    // Up to 200 KB, which holds up nobody for long.
-    private readonly int _readingsMax = Math.Min(8000, (requestBytesMax - 32) / LeaseReading.BytesMax);
+    private readonly IRaftNode _node;
+    private readonly KeyValueStateMachine _machine;
+    private readonly StoreReader _reader;
+    private readonly StoreProposer _proposer;
+    private readonly int _readingsMax;
     private readonly Lock _lock = new();
-    private readonly LeaseTime _time = given is null ? new(node.Time) : new(given, ContinuousClock.Instance);
+    private readonly LeaseTime _time;
+    private readonly ClockEstimate _estimate = new();
 
-    // The term in which this member leads and knows all leases, or is about to; null while it does not lead.
+    // The term in which this member leads, or null. The leases are null until they are loaded; what arrives earlier is kept for them.
     private Term? _term;
-    private LeaseTable? _table;
-    private List<LeaseChange> _missed = [];
+    private LeaderLeases? _leases;
+    private List<Action<LeaderLeases>> _missed = [];
+    private LeaseHandover? _handover;
+    private TaskCompletionSource? _stopped;
 
-    // Until the table is there, or the log has said what became of a lease.
+    // These wait for the leases to be loaded, or for an expiry.
     private List<LeaseCall> _waiting = [];
     private List<LeaseCall> _unconfirmed = [];
-    private List<LeaseCall> _untold = [];
-    private bool _confirms;
-    private bool _tells;
+    private bool _isConfirming;
+    private bool _isLogging;
 
-    /// <summary>How many leases it has ended because their time was over.</summary>
+    public LeaseKeeper(IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? given)
+    {
+        (_node, _machine, _reader, _proposer) = (node, machine, reader, proposer);
+        // At most 200 KB, so that other commands do not wait long.
+        _readingsMax = Math.Clamp((proposer.RequestBytesMax - CommandOverheadBytes) / LeaseReading.BytesMax, 1, 8000);
+        _time = new LeaseTime(given ?? node.Time, given is null ? null : ContinuousClock.Instance, () => node.Leader is not null);
+    }
+
+    /// <summary>How many leases this member has expired.</summary>
     public long Expired { get; private set; }
 
-    /// <summary>A bug that keeps it from going on; null while there is none.</summary>
+    /// <summary>A bug that has stopped the keeper, or null.</summary>
     public Exception? Fault { get; private set; }
 
-    /// <summary>Whether the log is being told of leases, those that have ended among them.</summary>
-    public bool IsTelling => Volatile.Read(ref _tells);
+    /// <summary>Whether a log entry of the keeper is in flight.</summary>
+    public bool IsLogging => Volatile.Read(ref _isLogging);
 
-    /// <summary>Takes a question if this member leads.</summary>
+    private bool HasClock => _node.Status.ActiveFormat.Machine >= MachineFormat.Sixth;
+
+    private NodeId[] Voters => [.. _node.Status.Raft.Configuration.Voters];
+
+    /// <summary>Accepts a request if this member is the leader.</summary>
     public bool TryTake(LeaseCall call)
     {
-        // A new term ends the calls that wait, so it must begin before this one is taken.
+        // A new term ends the calls that wait, so it must begin before this one is accepted.
         if (IsTermNew())
-            GoOn();
+            Advance();
         lock (_lock)
         {
             if (LeadsIn() is not { } term)
                 return false;
-            if (_table is null || _term != term)
+            if (_leases is null || _term != term)
                 _waiting.Add(call);
             else
-                Look(call, _table);
+                Handle(call, _leases);
         }
-        GoOn();
+        Advance();
         return true;
     }
 
-    /// <summary>Looks whether this member leads, and what has ended.</summary>
+    /// <summary>Does the periodic work: notices leader changes, polls the clocks and expires leases.</summary>
     public void Pass()
     {
         lock (_lock)
+        {
             _time.Pass();
-        GoOn();
+            ObserveClock();
+            _leases?.Pass();
+        }
+        Advance(isPass: true);
     }
 
-    /// <summary>Takes what the machine did to leases, before anybody is told of it.</summary>
+    /// <summary>Takes the changes of a batch that the state machine has applied, before its results are returned.</summary>
     public void Changed(IReadOnlyList<LeaseChange> changes)
     {
         lock (_lock)
         {
-            if (_term is null)
-                return;
-            if (_table is null)
-            {
-                _missed.AddRange(changes);
-                return;
-            }
-            long now = _time.Now();
-            foreach (LeaseChange change in changes)
-                _table.Take(change, now);
+            ObserveClock();
+            if (_leases is not null)
+                _leases.Apply(changes);
+            else if (_term is not null)
+                _missed.Add(leases => leases.Apply(changes));
         }
     }
 
-    private Term? LeadsIn() => node.Status is { StopReason: null, IsRebuilding: false, Raft: { Role: Role.Leader } raft } ? raft.Term : null;
+    /// <summary>Takes a message from another member.</summary>
+    public void Receive(NodeId from, ClockMessage message)
+    {
+        if (message is ClockMessage.Poll poll)
+        {
+            lock (_lock)
+                _estimate.Observe(poll.Index, poll.Clock, _time.Now());
+            _node.SendDatagram(from, new ClockMessage.WallClock(poll.Term, poll.AskedAt, _time.WallMillis).Encode());
+            return;
+        }
+        if (IsTermNew())
+            Advance();
+        lock (_lock)
+        {
+            ClockTime now = _time.Now();
+            if (message.Term != _term?.Value)
+                return;
+            if (message is ClockMessage.WallClock wall)
+                _leases?.AddWallClock(from, wall.Millis, wall.AskedAt, Voters);
+            else if (_leases is not null)
+                _leases.TakeOver(((ClockMessage.Handover)message).Readings, now);
+            else
+                _missed.Add(leases => leases.TakeOver(((ClockMessage.Handover)message).Readings, now));
+        }
+        Advance();
+    }
+
+    /// <summary>Prepares a stop. Completes when the log or the next leader has the times that only this member knows.</summary>
+    public Task StopAsync()
+    {
+        Task stopped;
+        lock (_lock)
+        {
+            stopped = (_stopped ??= new TaskCompletionSource()).Task;
+            _leases?.Stop();
+        }
+        Advance();
+        return stopped;
+    }
+
+    /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
+    public async Task<bool> IsConfirmedAsync()
+    {
+        try
+        {
+            await _node.ReadBarrierAsync().InPlace();
+            return true;
+        }
+        catch (RaftKvException)
+        {
+            return false;       // The requests are repeated until their deadline.
+        }
+    }
+
+    private Term? LeadsIn() => _node.Status is { StopReason: null, IsRebuilding: false, Raft: { Role: Role.Leader } raft } ? raft.Term : null;
 
     private bool IsTermNew()
     {
@@ -102,36 +169,56 @@ internal sealed class LeaseKeeper(
             return LeadsIn() != _term;
     }
 
-    // Begins whatever there is to do and is not under way. Nothing of it holds up the caller.
-    private void GoOn()
+    private ClockRecord ObserveClock()
     {
-        List<LeaseCall> ended = [];
+        ClockRecord record = _machine.Clock;
+        if (_machine.IsOpen)
+            _estimate.Observe(record.Index, record.Reading.Time, _time.Now());
+        return record;
+    }
+
+    // Starts the work that is due and not yet in flight. It never waits.
+    private void Advance(bool isPass = false)
+    {
+        List<LeaseCall>? ended = null;
+        List<(NodeId To, ClockMessage Message)>? messages = null;
         Term? begun = null;
-        bool confirms = false;
-        bool tells = false;
+        (bool confirms, bool logs) = (false, false);
+        TaskCompletionSource? stopped;
         lock (_lock)
         {
             Term? leads = LeadsIn();
             if (leads != _term)
             {
-                ended = Forget();
+                ended = EndTerm();
                 _term = begun = leads;
             }
-            if (_table is not null)
+            if (_handover is { } handover && (isPass || !handover.HasBegun))
+                messages = ContinueHandover(handover);
+            if (_leases is { } leases)
             {
-                confirms = !_confirms && _unconfirmed.Count > 0;
-                tells = !_tells && (_untold.Count > 0 || _table.IsDue(_time.Now()));
-                _confirms |= confirms;
-                _tells |= tells;
+                if (HasClock)
+                    leases.UseClock();
+                if (leases.Polls && (isPass || leases.LacksWallClocks))
+                    messages = Poll(leases);
+                if (leases.CompleteSweep())
+                    HandleWaiting(leases);
+                confirms = !_isConfirming && _unconfirmed.Count > 0;
+                logs = !_isLogging && leases.HasWork;
+                _isConfirming |= confirms;
+                _isLogging |= logs;
             }
+            stopped = !_isLogging && _handover is null or { IsSentOnce: true } ? _stopped : null;
         }
-        End(ended, default);
+        ended?.ForEach(static call => call.End(default));
+        messages?.ForEach(sent => _node.SendDatagram(sent.To, sent.Message.Encode()));
         if (begun is { } term)
-            Run(LearnAsync(term));
+            Run(LoadAsync(term));
         if (confirms)
             Run(ConfirmAsync());
-        if (tells)
-            Run(TellAsync());
+        if (logs)
+            Run(LogAsync());
+        stopped?.TrySetResult();
     }
 
     private void Run(Task work) => work.ContinueWith(
@@ -140,70 +227,80 @@ internal sealed class LeaseKeeper(
         TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
         TaskScheduler.Default);
 
-    // Another member leads, or this one in another term: all that waits is to be asked again.
-    private List<LeaseCall> Forget()
+    // Returns the requests that wait, which must be sent again to the next leader.
+    private List<LeaseCall> EndTerm()
     {
-        List<LeaseCall> ended = [.. _waiting, .. _unconfirmed, .. _untold];
-        (_table, _missed, _waiting, _unconfirmed, _untold) = (null, [], [], [], []);
+        (List<LeaseCall> unlogged, LeaseEntry[] held) = _leases?.End() ?? ([], []);
+        List<LeaseCall> ended = [.. _waiting, .. _unconfirmed, .. unlogged];
+        _handover = held.Length > 0 ? new LeaseHandover(_term!.Value, held) : null;
+        (_leases, _missed, _waiting, _unconfirmed) = (null, [], [], []);
         return ended;
     }
 
-    private async Task LearnAsync(Term term)
+    private List<(NodeId, ClockMessage)>? ContinueHandover(LeaseHandover handover)
+    {
+        RaftNodeStatus status = _node.Status;
+        if (handover.IsDone || status.StopReason is not null || status.Raft.Term.Value > handover.NextTerm)
+            _handover = null;
+        else if (status.Raft.Term.Value == handover.NextTerm && status.Raft.Leader is var leader && leader != NodeId.None)
+            return handover.Next(_time.Now()).ConvertAll(message => (leader, message));
+        return null;
+    }
+
+    private List<(NodeId, ClockMessage)> Poll(LeaderLeases leases)
+    {
+        (NodeId self, NodeId[] voters, long now) = (_node.Status.NodeId, Voters, _time.Now().Total);
+        leases.AddWallClock(self, _time.WallMillis, now, voters);
+        ClockMessage poll = new ClockMessage.Poll(_term!.Value.Value, now, _machine.Clock.Index, leases.Clock);
+        return [.. voters.Where(voter => voter != self).Select(voter => (voter, poll))];
+    }
+
+    private async Task LoadAsync(Term term)
     {
         try
         {
             // A leader confirms no read before it has committed an entry of its term.
-            await reader.BarrierAsync(CancellationToken.None).InPlace();
-            List<LeaseChange> leases = reader.Read(LeaseRecord.ReadAll);
+            await _reader.BarrierAsync(CancellationToken.None).InPlace();
+            List<LeaseChange> stored = _reader.Read(LeaseRecord.ReadAll);
             lock (_lock)
             {
-                if (_term != term || _table is not null)
+                if (_term != term || _leases is not null)
                     return;
-                LeaseTable table = new();
-                long now = _time.Now();
-                foreach (LeaseChange change in leases.Concat(_missed))
-                    table.Take(change, now);
-                (_table, _missed) = (table, []);
-                LookAgain(table);
+                ClockRecord last = ObserveClock();
+                LeaderLeases leases = new(_time, stored, last.Reading, _estimate.Offset, HasClock);
+                _missed.ForEach(apply => apply(leases));
+                (_leases, _missed) = (leases, []);
+                HandleWaiting(leases);
             }
         }
         catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
         {
-            // The next pass begins anew, if this member leads then.
+            // The next pass tries again, if this member still leads.
             lock (_lock)
-                _term = _term == term && _table is null ? null : _term;
+                _term = _term == term && _leases is null ? null : _term;
             return;
         }
-        GoOn();
+        Advance();
     }
 
-    private void LookAgain(LeaseTable table)
+    private void HandleWaiting(LeaderLeases leases)
     {
         List<LeaseCall> waiting = _waiting;
         _waiting = [];
         foreach (LeaseCall call in waiting)
         {
             if (!call.IsOver)
-                Look(call, table);
+                Handle(call, leases);
         }
     }
 
-    // That a lease is kept alive counts from here; that it was is told later.
-    private void Look(LeaseCall call, LeaseTable table)
+    // A renewal counts from here, although it is acknowledged later.
+    private void Handle(LeaseCall call, LeaderLeases leases)
     {
-        LeaseEntry? entry = table.Find(call.Id);
-        if (entry is { IsEnding: true })
-        {
+        if (leases.MustWait(call.Id))
             _waiting.Add(call);
-            return;
-        }
-        if (entry is null || !call.KeepsAlive)
-        {
+        else if (!call.KeepsAlive || leases.TryRenew(call))
             _unconfirmed.Add(call);
-            return;
-        }
-        entry.Deadline = Math.Max(entry.Deadline, _time.Now() + entry.TimeToLive);
-        (entry.IsWhole ? _unconfirmed : _untold).Add(call);
     }
 
     private async Task ConfirmAsync()
@@ -217,7 +314,7 @@ internal sealed class LeaseKeeper(
                 (calls, _unconfirmed, term) = (_unconfirmed, [], _term);
                 if (calls.Count == 0)
                 {
-                    _confirms = false;
+                    _isConfirming = false;
                     return;
                 }
             }
@@ -226,140 +323,61 @@ internal sealed class LeaseKeeper(
         }
     }
 
-    /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
-    public async Task<bool> IsConfirmedAsync()
-    {
-        try
-        {
-            await node.ReadBarrierAsync().InPlace();
-            return true;
-        }
-        catch (RaftKvException)
-        {
-            return false;       // the questions are asked again, until their deadline
-        }
-    }
-
-    // The confirmation may be another leader's, who was asked in this one's place: it counts only if this member leads in the same term yet.
+    // A read barrier also succeeds under another leader, so it counts only if this member still leads in the same term.
     private void Answer(List<LeaseCall> calls, Term? term)
     {
         LeaseAnswer[] answers = new LeaseAnswer[calls.Count];
         lock (_lock)
         {
-            LeaseTable? table = term is not null && term == _term && term == LeadsIn() ? _table : null;
-            long now = _time.Now();
-            for (int i = 0; i < answers.Length && table is not null; i++)
-            {
-                LeaseEntry? entry = table.Find(calls[i].Id);
-                answers[i] = entry is null
-                    ? new LeaseAnswer(LeaseVerdict.NotFound, 0, 0)
-                    : new LeaseAnswer(LeaseVerdict.Lives, entry.TimeToLive, Math.Max(0, entry.Deadline - now));
-            }
+            LeaderLeases? leases = term is not null && term == _term && term == LeadsIn() ? _leases : null;
+            for (int i = 0; i < answers.Length && leases is not null; i++)
+                answers[i] = leases.Describe(calls[i].Id);
         }
         for (int i = 0; i < answers.Length; i++)
             calls[i].End(answers[i]);
     }
 
-    private static void End(List<LeaseCall> calls, in LeaseAnswer answer)
+    private async Task LogAsync()
     {
-        foreach (LeaseCall call in calls)
-            call.End(answer);
-    }
-
-    private async Task TellAsync()
-    {
-        while (true)
+        while (NextBatch() is (var term, var leases, var batch))
         {
-            List<LeaseReading> readings = [];
-            List<LeaseCall> calls = [];
-            HashSet<LeaseEntry> renewed = [];
-            List<LeaseEntry> ending = [];
-            Term? term;
+            bool isApplied = await TryLogAsync(term, batch).InPlace();
             lock (_lock)
             {
-                term = _term;
-                if (_table is { } table)
+                Expired += isApplied ? batch.Expiring.Count : 0;
+                if (leases == _leases)
                 {
-                    CollectRenewed(table, readings, calls, renewed);
-                    CollectDue(table, readings, ending);
-                }
-                if (readings.Count == 0 && calls.Count == 0)
-                {
-                    _tells = false;
-                    return;
+                    leases.Complete(batch, isApplied);
+                    HandleWaiting(leases);
                 }
             }
-            bool isTold = await IsToldAsync(term, readings).InPlace();
-            lock (_lock)
-                Settle(isTold && term == _term, renewed, ending);
-            Answer(calls, isTold ? term : null);
-            GoOn();
+            Answer(batch.Calls, isApplied ? term : null);
+            Advance();
         }
+        Advance();
     }
 
-    private void CollectRenewed(LeaseTable table, List<LeaseReading> readings, List<LeaseCall> calls, HashSet<LeaseEntry> renewed)
+    private (Term, LeaderLeases, LeaseBatch)? NextBatch()
     {
-        while (calls.Count < _untold.Count && readings.Count < _readingsMax)
+        lock (_lock)
         {
-            LeaseCall call = _untold[calls.Count];
-            calls.Add(call);
-            if (table.Find(call.Id) is { } entry && renewed.Add(entry))
-                readings.Add(new LeaseReading(entry.Id, entry.Grant, entry.TimeToLive));
-        }
-        _untold.RemoveRange(0, calls.Count);
-    }
-
-    private void CollectDue(LeaseTable table, List<LeaseReading> readings, List<LeaseEntry> ending)
-    {
-        long now = _time.Now();
-        while (readings.Count < _readingsMax && ending.Count < EndingsMax && table.TakeDue(now) is { } entry)
-        {
-            if (entry.Deadline <= now && _time.MayEnd)
-            {
-                entry.IsEnding = true;
-                ending.Add(entry);
-                readings.Add(new LeaseReading(entry.Id, entry.Grant, 0));
-                continue;
-            }
-            if (entry.Deadline > now && entry.MustBeTold(now))
-            {
-                entry.Replicated = entry.Deadline - now;
-                readings.Add(new LeaseReading(entry.Id, entry.Grant, entry.Replicated));
-            }
-            table.LookAgain(entry, entry.Deadline <= now ? now + LeaseTime.PassMillis : Math.Max(entry.Due, now + 1));
+            _isLogging = _leases is { HasWork: true };
+            return _isLogging ? (_term!.Value, _leases!, _leases!.Collect(_readingsMax)) : null;
         }
     }
 
-    private async Task<bool> IsToldAsync(Term? term, List<LeaseReading> readings)
+    private async Task<bool> TryLogAsync(Term term, LeaseBatch batch)
     {
-        if (term is not { } read || readings.Count == 0)
-            return readings.Count == 0 && await IsConfirmedAsync().InPlace();
+        if (batch.IsEmpty)
+            return batch.Calls.Count == 0 || await IsConfirmedAsync().InPlace();
         try
         {
-            return (await propose(new ReadLeasesCommand(read.Value, readings)).InPlace()).Status == StoreStatus.Applied;
+            ReadLeasesCommand command = new(term.Value, batch.Readings, batch.Clock);
+            return (await _proposer.TellAsync(command).InPlace()).Status == StoreStatus.Applied;
         }
         catch (RaftKvException)
         {
             return false;
         }
-    }
-
-    // What should have ended and did not is looked at again. It may end yet, by the entry whose fate is unknown: who asks for it waits until then.
-    private void Settle(bool isTold, HashSet<LeaseEntry> renewed, List<LeaseEntry> ending)
-    {
-        if (_table is not { } table)
-            return;
-        if (isTold)
-        {
-            Expired += ending.Count;
-            foreach (LeaseEntry entry in renewed)
-                entry.Replicated = entry.TimeToLive;
-        }
-        foreach (LeaseEntry entry in ending)
-        {
-            if (!entry.IsGone)
-                table.LookAgain(entry, _time.Now() + LeaseTime.PassMillis);
-        }
-        LookAgain(table);
     }
 }

@@ -1,50 +1,110 @@
+using RaftKv.Commands;
 using RaftKv.Machine;
 
 namespace RaftKv.Leases;
 
-/// <summary>The leases that a leader keeps, by id and by when to look at each. Not thread-safe: the keeper's lock guards it.</summary>
+/// <summary>A leader's leases, by ID and by the time at which each needs attention. Not thread-safe: the keeper's lock guards it.</summary>
 internal sealed class LeaseTable
 {
-    // Each lease stands in the queue once. One that is kept alive stays where it is and is put back when its turn comes.
+    private const int OutdatedPlacesMin = 1024;
+
+    // A renewed lease keeps its place in its queue, and is moved when that place is due.
     private readonly Dictionary<long, LeaseEntry> _leases = [];
-    private readonly PriorityQueue<LeaseEntry, long> _due = new();
+    private readonly PriorityQueue<LeaseEntry, long> _byRunningTime = new();
+    private readonly PriorityQueue<LeaseEntry, long> _byTotalTime = new();
 
     public int Count => _leases.Count;
 
+    /// <summary>How many leases are not held, and so depend on the cluster's clock.</summary>
+    public int WithDeadline { get; private set; }
+
+    public IEnumerable<LeaseEntry> Entries => _leases.Values;
+
+    /// <summary>Whether the format with the cluster's clock is active.</summary>
+    public bool HasClock { get; private set; }
+
     public LeaseEntry? Find(long id) => _leases.GetValueOrDefault(id);
 
-    /// <summary>Takes a change that the machine made. One that the table has already changes nothing.</summary>
-    public void Take(in LeaseChange change, long now)
+    /// <summary>Switches to the cluster's clock, which needs a deadline in place of each remaining time in the log.</summary>
+    public void UseClock()
+    {
+        HasClock = true;
+        foreach (LeaseEntry entry in Entries)
+        {
+            entry.IsStale |= entry.Recorded != LeaseEntry.Held;
+            Schedule(entry);
+        }
+    }
+
+    /// <summary>Takes a change that the state machine has applied. A change that the table already has is ignored.</summary>
+    public void Take(in LeaseChange change, ClockTime now, ClockTime clock, bool isInherited)
     {
         LeaseEntry? known = Find(change.Id);
         if (change.Record is { } record && known?.Grant == record.Grant)
             return;
         if (known is not null)
         {
-            known.IsGone = true;
+            SetRecorded(known, LeaseEntry.Held);
+            known.QueuedAt = null;
             _leases.Remove(change.Id);
         }
         if (change.Record is { } granted)
         {
-            LeaseEntry entry = new(change.Id, granted, now);
+            LeaseEntry entry = new(change.Id, granted, now.For(change.Id), clock.For(change.Id)) { IsInherited = isInherited };
             _leases.Add(change.Id, entry);
-            LookAgain(entry, entry.Due);
+            WithDeadline += entry.Recorded == LeaseEntry.Held ? 0 : 1;
+            Schedule(entry);
         }
     }
 
-    public void LookAgain(LeaseEntry entry, long at) => _due.Enqueue(entry, at);
-
-    public bool IsDue(long now) => _due.TryPeek(out _, out long at) && at <= now;
-
-    /// <summary>Takes the next lease to look at; null when none is due.</summary>
-    public LeaseEntry? TakeDue(long now)
+    public void SetRecorded(LeaseEntry entry, long recorded)
     {
-        while (IsDue(now))
+        WithDeadline += (recorded == LeaseEntry.Held ? 0 : 1) - (entry.Recorded == LeaseEntry.Held ? 0 : 1);
+        entry.Recorded = recorded;
+    }
+
+    /// <summary>Queues a lease for the time at which it is due, unless it already has an earlier place.</summary>
+    public void Schedule(LeaseEntry entry, long notBefore = long.MinValue)
+    {
+        long at = Math.Max(notBefore, entry.Due(HasClock));
+        if (entry.QueuedAt <= at)
+            return;
+        entry.QueuedAt = at;
+        PriorityQueue<LeaseEntry, long> queue = entry.CountsDowntime ? _byTotalTime : _byRunningTime;
+        queue.Enqueue(entry, at);
+        if (queue.Count > (2 * Count) + OutdatedPlacesMin)
+            DropOutdated(queue);
+    }
+
+    public bool IsDue(ClockTime now) => IsDue(_byRunningTime, now.Running) || HasExpiringKeysDue(now.Total);
+
+    public bool HasExpiringKeysDue(long total) => IsDue(_byTotalTime, total);
+
+    /// <summary>Removes the next lease that is due from its queue. Returns null if none is due.</summary>
+    public LeaseEntry? TakeDue(ClockTime now)
+    {
+        LeaseEntry? entry = IsDue(_byRunningTime, now.Running) ? _byRunningTime.Dequeue()
+            : HasExpiringKeysDue(now.Total) ? _byTotalTime.Dequeue()
+            : null;
+        entry?.QueuedAt = null;
+        return entry;
+    }
+
+    private static bool IsDue(PriorityQueue<LeaseEntry, long> queue, long now)
+    {
+        while (queue.TryPeek(out LeaseEntry? entry, out long at) && at <= now)
         {
-            LeaseEntry entry = _due.Dequeue();
-            if (!entry.IsGone)
-                return entry;
+            if (entry.QueuedAt == at)
+                return true;
+            queue.Dequeue();
         }
-        return null;
+        return false;
+    }
+
+    private static void DropOutdated(PriorityQueue<LeaseEntry, long> queue)
+    {
+        (LeaseEntry, long)[] current = [.. queue.UnorderedItems.Where(static place => place.Element.QueuedAt == place.Priority).Distinct()];
+        queue.Clear();
+        queue.EnqueueRange(current);
     }
 }

@@ -1,56 +1,58 @@
+using RaftKv.Commands;
+
 namespace RaftKv.Leases;
 
 /// <summary>
-/// The time that a leader counts leases in. While its process stands still, stopped, suspended or starved, so does this time, and what asked to
-/// be kept alive meanwhile is heard before anything ends. Not thread-safe: the keeper's lock guards it.
+/// Measures time for leases in this process. The running time stands still while no leader is known, and while the process is stopped, suspended or
+/// starved, because holders cannot renew then. Not thread-safe: the keeper's lock guards it.
 /// </summary>
 /// <param name="time">The clock.</param>
 /// <param name="real">
-/// The machine's clock, if the other is the application's: a step that only that one makes is no pause of the process, and counts whole.
+/// The machine's clock, if <paramref name="time"/> is the application's. A step of the application's clock alone is not a pause, and counts in full.
 /// </param>
-internal sealed class LeaseTime(TimeProvider time, TimeProvider? real = null)
+/// <param name="hasLeader">Whether this member knows a leader.</param>
+internal sealed class LeaseTime(TimeProvider time, TimeProvider? real, Func<bool> hasLeader)
 {
-    /// <summary>How often the keeper looks, in milliseconds.</summary>
+    /// <summary>The interval between the keeper's passes, in milliseconds.</summary>
     public const int PassMillis = 200;
 
-    // The clock is read at every pass: who reads it so late stood still.
+    // Every pass reads the clock, so a longer step means that the process was paused.
     private const long StepMillisMax = 500;
 
     // How much two clocks that run together may differ in one step.
     private const long SkewMillisMax = 50;
 
-    private long _readAt = time.GetTimestamp();
+    private readonly long _start = time.GetTimestamp();
     private long _reallyReadAt = real?.GetTimestamp() ?? 0;
-    private long _millis;
+    private ClockTime _now;
     private int _passesToWait;
 
-    /// <summary>Whether leases may end now.</summary>
-    public bool MayEnd => _passesToWait == 0;
+    /// <summary>False just after a pause, so that the renewals that arrived meanwhile are handled before any lease expires.</summary>
+    public bool MayExpire => _passesToWait == 0;
 
-    /// <summary>Milliseconds that count, since the beginning.</summary>
-    public long Now()
+    /// <summary>The wall clock, in milliseconds since 1970.</summary>
+    public long WallMillis => Math.Max(0, time.GetUtcNow().ToUnixTimeMilliseconds());
+
+    /// <summary>The time since this object was created.</summary>
+    public ClockTime Now()
     {
-        long now = time.GetTimestamp();
-        long step = (long)time.GetElapsedTime(_readAt, now).TotalMilliseconds;
+        // Measured from the start, because rounding each step would lose time under frequent calls.
+        long step = (long)time.GetElapsedTime(_start).TotalMilliseconds - _now.Total;
         bool wasAdvanced = WasAdvanced(step);
         if (step <= 0)
-            return _millis;
-        _readAt = now;
-        if (wasAdvanced)
-            return _millis += step;
-        _millis += Math.Min(step, StepMillisMax);
-        // Whoever is always late lets leases end all the same, at every other pass.
-        if (step > StepMillisMax && _passesToWait == 0)
+            return _now;
+        bool wasPaused = !wasAdvanced && step > StepMillisMax;
+        // A process that is late for every pass still expires leases, at every other pass.
+        if (wasPaused && _passesToWait == 0)
             _passesToWait = 2;
-        return _millis;
+        return _now += new ClockTime(!hasLeader() ? 0 : wasPaused ? StepMillisMax : step, step);
     }
 
-    /// <summary>The keeper looks.</summary>
-    public long Pass()
+    /// <summary>Counts a pass of the keeper.</summary>
+    public void Pass()
     {
-        long now = Now();
+        Now();
         _passesToWait = Math.Max(0, _passesToWait - 1);
-        return now;
     }
 
     private bool WasAdvanced(long step)

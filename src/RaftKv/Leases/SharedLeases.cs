@@ -1,4 +1,6 @@
 using System.Numerics;
+using System.Security.Cryptography;
+using RaftKv.Commands;
 
 namespace RaftKv.Leases;
 
@@ -6,11 +8,14 @@ namespace RaftKv.Leases;
 /// <remarks>
 /// A time to live is rounded up to whole steps. Its lease is one step longer and takes new keys for one step, so it outlasts each of them.
 /// </remarks>
-internal sealed class SharedLeases(ILeases leases, TimeProvider time)
+/// <param name="leases">The cluster's leases.</param>
+/// <param name="time">The writer's clock.</param>
+/// <param name="draw">Generates random numbers for lease IDs. A simulation passes its own.</param>
+internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>? draw = null)
 {
-    // A step is a power of two, and at most a sixteenth of the time to live.
-    private const int StepShift = 4;
-    private const long StepMillisMin = 256;
+    // A key is late by at most three steps, which must leave room for other delays within 3 s plus 1% of its time to live.
+    private const long StepMillisBase = 400;
+    private const int PruneCountMin = 1024;
 
     // The keys of a lease are deleted at one revision, and a server with users checks the permissions of all of them at each put.
     private const int KeysPerLeaseMax = 1024;
@@ -19,8 +24,12 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
 
     private readonly Lock _lock = new();
 
-    // By the rounded time to live, of which there are about 500.
+    // By the rounded time to live.
     private readonly Dictionary<long, Shared> _current = [];
+    private int _pruneCount = PruneCountMin;
+
+    /// <summary>A step is at most this fraction of the time to live, plus 400 ms. Fewer steps need fewer leases, and make keys expire later.</summary>
+    public int StepsPerTimeToLive { get; init; } = 400;
 
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
     /// <param name="put">The key and its time.</param>
@@ -79,19 +88,47 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time)
     private Shared Take(ExpiringPut put, bool isNew)
     {
         long millis = (long)Math.Ceiling(put.TimeToLive.TotalMilliseconds);
-        long step = Math.Max(StepMillisMin, (1L << BitOperations.Log2((ulong)millis)) >> StepShift);
+        long step = 1L << BitOperations.Log2((ulong)(StepMillisBase + (millis / StepsPerTimeToLive)));
         long rounded = (millis + step - 1) / step * step;
         lock (_lock)
         {
             if (isNew || !_current.TryGetValue(rounded, out Shared? shared) || shared.Grant.IsFaulted || shared.Keys.Count == KeysPerLeaseMax
-                || time.GetElapsedTime(shared.SentAt) >= shared.Step)
+                || IsClosed(shared))
             {
+                Prune();
                 TimeSpan length = TimeSpan.FromMilliseconds(Math.Min(rounded + step, (long)ILeases.TimeToLiveMax.TotalMilliseconds));
-                _current[rounded] = shared = new Shared(time.GetTimestamp(), TimeSpan.FromMilliseconds(step), leases.GrantAsync(length).AsTask());
+                _current[rounded] = shared = new Shared(time.GetTimestamp(), TimeSpan.FromMilliseconds(step), GrantAsync(length));
             }
             shared.Keys.Add(put.KeyHash);
             shared.Puts++;
             return shared;
+        }
+    }
+
+    private bool IsClosed(Shared shared) => time.GetElapsedTime(shared.SentAt) >= shared.Step;
+
+    private void Prune()
+    {
+        if (_current.Count < _pruneCount)
+            return;
+        foreach (long rounded in _current.Where(entry => IsClosed(entry.Value)).Select(static entry => entry.Key).ToArray())
+            _current.Remove(rounded);
+        _pruneCount = Math.Max(PruneCountMin, 2 * _current.Count);
+    }
+
+    private async Task<LeaseGrant> GrantAsync(TimeSpan length)
+    {
+        for (int attempt = 1; ; attempt++)
+        {
+            try
+            {
+                long random = draw?.Invoke() ?? BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
+                return await leases.GrantAsync(length, ExpiryLeaseIds.Inside(random)).InPlace();
+            }
+            catch (RaftKvException taken) when (taken.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
+            {
+                // Another ID is generated.
+            }
         }
     }
 

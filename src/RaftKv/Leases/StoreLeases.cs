@@ -7,11 +7,12 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Leases;
 
-/// <summary>The leases of the cluster, from one of its members.</summary>
+/// <summary>The cluster's leases, as one member serves them.</summary>
 internal sealed class StoreLeases : ILeases, IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(LeaseTime.PassMillis);
     private static readonly TimeSpan CatchUpMax = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(1);
 
     private readonly IRaftNode _node;
     private readonly StoreReader _reader;
@@ -20,16 +21,17 @@ internal sealed class StoreLeases : ILeases, IDisposable
     private readonly LeaseRoute _route;
     private readonly ITimer _passes;
 
-    // On the application's clock, if leases go by that.
+    // Runs on the application's clock, if leases use that clock.
     private readonly ITimer? _advances;
     private volatile bool _isClosed;
 
     public StoreLeases(
-        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeSpan requestTimeout, TimeProvider? given)
+        OpeningNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeSpan requestTimeout, TimeProvider? given)
     {
         (_node, _reader, _proposer) = (node, reader, proposer);
-        _keeper = new LeaseKeeper(node, reader, proposer.TellAsync, proposer.RequestBytesMax, given);
+        _keeper = new LeaseKeeper(node, machine, reader, proposer, given);
         _route = new LeaseRoute(node, _keeper, requestTimeout, machine.Waiting);
+        Startup = new StartupExpiry(node, reader, _route);
         machine.LeasesChanged = _keeper.Changed;
         _passes = node.Time.CreateTimer(static self => ((StoreLeases)self!).Pass(), this, Interval, Interval);
         _advances = given?.CreateTimer(static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -39,16 +41,34 @@ internal sealed class StoreLeases : ILeases, IDisposable
     /// <inheritdoc cref="LeaseKeeper.Expired"/>
     public long Expired => _keeper.Expired;
 
-    /// <inheritdoc cref="LeaseRoute.Hear"/>
-    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram) => _route.Hear(from, datagram);
+    public StartupExpiry Startup { get; }
+
+    /// <summary>Takes a datagram from another member.</summary>
+    public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
+    {
+        if (ClockMessage.Read(datagram) is { } message)
+            _keeper.Receive(from, message);
+        else
+            _route.Hear(from, datagram);
+    }
+
+    /// <summary>Starts to follow the cluster's clock as soon as the member is open, instead of at the next pass.</summary>
+    public void Start() => _keeper.Changed([]);
+
+    /// <summary>Saves the times that only this member knows, before it stops. If that takes too long, leases last longer, as after a crash.</summary>
+    public async Task SaveTimesAsync(TimeSpan timeout)
+    {
+        Task saved = _keeper.StopAsync();
+        if (!saved.IsCompleted && timeout > TimeSpan.Zero)
+            await Task.WhenAny(saved.WaitAsync(timeout < StopMax ? timeout : StopMax, _node.Time)).InPlace();
+    }
 
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
     {
         long millis = MillisecondsOf(timeToLive);
         while (true)
         {
-            // Positive when drawn, as etcd's are.
-            long lease = id == 0 ? Math.Max(1, _node.DrawNumber() & long.MaxValue) : id;
+            long lease = id == 0 ? ExpiryLeaseIds.Outside(_node.DrawNumber()) : id;
             StoreResult result = await _proposer.AskAsync(new GrantLeaseCommand(lease, millis), cancellationToken).InPlace();
             if (id == 0 && result.Status == StoreStatus.LeaseTaken)
                 continue;
@@ -98,7 +118,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
         return _reader.Read(static snapshot => LeaseRecord.ReadAll(snapshot).ConvertAll(static lease => lease.Id));
     }
 
-    /// <summary>Ends all questions: the member stops.</summary>
+    /// <summary>Fails all requests, because the member stops.</summary>
     public void Close(Exception reason)
     {
         _isClosed = true;
@@ -115,23 +135,23 @@ internal sealed class StoreLeases : ILeases, IDisposable
         _route.Tick();
     }
 
-    // Whoever advanced the clock finds the leases gone whose time is over. The timer is set anew each time: a test's clock would fire a periodic
-    // one for every interval of a year that is skipped.
+    // Waits for the expiries, so that they are visible when a test's call to advance the clock returns. The timer is set again each time, because a
+    // fake clock would fire a periodic timer for every interval that it skips.
     private void CatchUp()
     {
         _keeper.Pass();
-        SpinWait.SpinUntil(() => !_keeper.IsTelling || _isClosed, CatchUpMax);
+        SpinWait.SpinUntil(() => !_keeper.IsLogging || _isClosed, CatchUpMax);
         try
         {
             _advances!.Change(Interval, Timeout.InfiniteTimeSpan);
         }
         catch (ObjectDisposedException) when (_isClosed)
         {
-            // Some clocks say so when a timer has ended.
+            // Some clocks throw when a disposed timer is changed.
         }
     }
 
-    // A new leader begins to count a moment after its election, and would miss time that is skipped before.
+    // A new leader loads the leases shortly after its election. It would miss time that a test skips before then.
     private async ValueTask UntilCountedAsync(long lease, CancellationToken cancellationToken)
     {
         try
@@ -140,7 +160,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
         }
         catch (RaftKvException)
         {
-            // The lease is granted all the same, and whoever leads next counts it.
+            // The lease is granted nevertheless, and the next leader counts its time.
         }
     }
 

@@ -38,6 +38,7 @@ public sealed class KeyValueStateMachine
     private MvccStore? _sessionsOf;
     private TransientValues[]? _transient;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
+    private volatile ClockRecord _clock = ClockRecord.None;
     private readonly AnswerMemory _answers = new();
     private long _recordGeneration;
 
@@ -118,7 +119,7 @@ public sealed class KeyValueStateMachine
     /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
 
-    /// <summary>Hears what each batch did to leases, once that can be read and before anybody is told that it happened.</summary>
+    /// <summary>Called after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
     internal Action<IReadOnlyList<LeaseChange>>? LeasesChanged { get; set; }
 
     /// <summary>Called on the applying thread before each compaction, once all earlier commands can be read.</summary>
@@ -129,6 +130,9 @@ public sealed class KeyValueStateMachine
 
     /// <summary>Rises once a change of records can be read, and before anybody is told that it happened.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
+
+    /// <summary>The last applied reading of the cluster's clock.</summary>
+    internal ClockRecord Clock => _clock;
 
     /// <summary>The alarms that are on.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
@@ -189,6 +193,7 @@ public sealed class KeyValueStateMachine
     private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
     {
         IReadOnlyList<LeaseChange> leases;
+        ClockRecord clockBefore = _clock;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
@@ -218,12 +223,12 @@ public sealed class KeyValueStateMachine
             transaction.Commit(new StorePosition(last.Term.Value, last.Index.Value));
             if (runner.TouchesRecords)
                 Interlocked.Increment(ref _recordGeneration);
-            leases = runner.Leases.Changes;
+            (leases, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
             _alarms = runner.Alarms.Current;
             (_sessions, _transient, _sessionsOf) = (sessions, runner.Transient, Store);
         }
         Interlocked.Add(ref _commandBytes, bytes);
-        if (leases.Count > 0)
+        if (leases.Count > 0 || _clock.Index != clockBefore.Index)
             LeasesChanged?.Invoke(leases);
         // The work keeps pace with the writing that makes it necessary.
         Tidy(Math.Max(TidySteps / 4, commands.Length - from));
@@ -334,6 +339,8 @@ public sealed class KeyValueStateMachine
         try
         {
             _alarms = StoredAlarms.ReadAll(store);
+            using MvccReadTransaction view = store.BeginRead();
+            _clock = ClockRecord.Read(view);
             return store;
         }
         catch

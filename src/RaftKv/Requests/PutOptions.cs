@@ -26,8 +26,8 @@ public sealed class PutOptions
     /// Default null: the key does not expire. It must be positive, and you cannot combine it with <see cref="Lease"/> or <see cref="KeepsLease"/>.
     /// </value>
     /// <remarks>
-    /// The key exists for at least this time after the start of the call. It may expire late by up to a fifth of this time plus three seconds, and
-    /// later after a failover. It is attached to a lease that other keys share, so do not revoke or renew that lease.
+    /// The key exists for at least this time after the start of the call. It may expire late by up to 1% of this time plus three seconds.
+    /// Downtime of the cluster counts. It is attached to a lease that other keys share, so do not revoke or renew that lease.
     /// </remarks>
     public TimeSpan? TimeToLive { get; init; }
 

@@ -27,7 +27,12 @@ internal sealed class ManualTime : TimeProvider
         }
     }
 
+    /// <summary>The time of day at the start. Without it, the time of day is the system's.</summary>
+    public DateTimeOffset? Epoch { get; init; }
+
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+    public override DateTimeOffset GetUtcNow() => Epoch + Now ?? base.GetUtcNow();
 
     public override long GetTimestamp()
     {

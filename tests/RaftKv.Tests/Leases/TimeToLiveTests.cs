@@ -16,7 +16,7 @@ public sealed class TimeToLiveTests
     private readonly ManualTime _time = new();
 
     [Fact]
-    public async Task A_key_expires_after_its_time_and_at_most_a_fifth_and_two_seconds_later()
+    public async Task A_key_expires_after_its_time_and_at_most_one_percent_and_two_seconds_later()
     {
         await using KeyValueStore store = await OpenAsync();
         Random random = new(1);
@@ -25,7 +25,7 @@ public sealed class TimeToLiveTests
             TimeSpan life = TimeSpan.FromSeconds(seconds);
             Dictionary<string, TimeSpan> written = [];
             // Later keys share the first one's lease and renew it.
-            for (int i = 0; i < 4; i++, _time.Advance(life * random.NextDouble() / 30))
+            for (int i = 0; i < 4; i++, _time.Advance(life * random.NextDouble() / 1500))
             {
                 await store.PutAsync($"{i}", "", new PutOptions { TimeToLive = life });
                 written[$"{i}"] = _time.Now;
@@ -33,9 +33,9 @@ public sealed class TimeToLiveTests
             foreach ((string key, TimeSpan at) in written)
             {
                 LeaseStatus lease = (await store.Leases.GetAsync((await store.GetAsync(key))!.Lease))!;
-                Assert.InRange(_time.Now + lease.Remaining - at, life, (life * 1.2) + TimeSpan.FromSeconds(1));
+                Assert.InRange(_time.Now + lease.Remaining - at, life, (life * 1.01) + TimeSpan.FromSeconds(1.5));
             }
-            _time.Advance((life * 1.2) + TimeSpan.FromSeconds(2));
+            _time.Advance((life * 1.01) + TimeSpan.FromSeconds(2));
             await Until.True(async () => await store.CountAsync(KeyRange.All) == 0, $"the keys of {life} expire");
         }
     }
@@ -140,7 +140,7 @@ public sealed class TimeToLiveTests
 
     [Theory, Long]
     [InlineData(3600, 3600, 100)]
-    [InlineData(1, 86_400, 300)]
+    [InlineData(1, 86_400, 6000)]
     public async Task A_hundred_thousand_keys_need_few_leases(int secondsMin, int secondsMax, int leasesMax)
     {
         await using KeyValueStore store = await OpenAsync();

@@ -52,6 +52,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
             _batch.SkipRevisions(revision - _batch.Revision);
         Clear(BlobNames.Sessions);
         Clear(BlobNames.Alarms);
+        ClockRecord.ForgetWallClocks(_batch);
         _batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(MemberRecord)));
         StoreTables.PutRecord(_batch, KeyRange.Bytes(BackupState.RecordName), new BackupState { History = history }.Encode().Span);
         Commit();

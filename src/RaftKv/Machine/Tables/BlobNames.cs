@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftKv.Commands;
 using RaftKv.Housekeeping;
 
 namespace RaftKv.Machine;
@@ -11,12 +12,19 @@ internal static class BlobNames
     private const byte SessionKind = 3;
     private const byte AlarmKind = 4;
     private const byte LoadKind = 5;
+    private const byte ClockKind = 6;
 
     /// <summary>The longest name that the store takes.</summary>
     public const int BytesMax = 128;
 
     /// <summary>What the names of all leases begin with.</summary>
     public static ReadOnlyMemory<byte> Leases { get; } = new byte[] { LeaseKind };
+
+    /// <summary>What the names of the leases in <see cref="ExpiryLeaseIds"/> begin with.</summary>
+    public static ReadOnlyMemory<byte> ExpiryLeases { get; } = Lease(ExpiryLeaseIds.First).AsMemory(0, 1 + ExpiryLeaseIds.PrefixBytes);
+
+    /// <summary>The name of the <see cref="ClockRecord"/>.</summary>
+    public static ReadOnlyMemory<byte> Clock { get; } = new byte[] { ClockKind };
 
     /// <summary>The name of a lease: its id, big endian.</summary>
     public static byte[] Lease(long id) => Numbered(LeaseKind, id);

@@ -3,16 +3,19 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>What every member holds of a lease.</summary>
-/// <param name="TimeToLive">How long it lives without being kept alive, in milliseconds.</param>
-/// <param name="Grant">The log entry that granted it: tells it from others that had its id before.</param>
+/// <summary>The stored state of a lease. Times are in milliseconds.</summary>
+/// <param name="TimeToLive">How long the lease lasts without a renewal.</param>
+/// <param name="Grant">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
 /// <param name="Remaining">
-/// What was left of it, in milliseconds, when a leader last said so. A lease that was kept alive since has its whole time again, also here: the
-/// leader sees to that before it answers.
+/// The time that a new leader gives a lease without a deadline. It is the full time to live for a held lease, which may have been renewed just now.
 /// </param>
-internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Remaining)
+/// <param name="Deadline">From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null for a held lease.</param>
+internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Remaining, long? Deadline = null)
 {
     private const int PageLeases = 4096;
+
+    /// <summary>The remaining time at a time on the cluster's clock. It is negative for an overdue lease.</summary>
+    public long RemainingAt(long clock) => Deadline is { } deadline ? Math.Min(TimeToLive, deadline - clock) : Remaining;
 
     public ReadOnlyMemory<byte> Encode()
     {
@@ -22,6 +25,8 @@ internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Re
             writer.Varint(record.TimeToLive);
             writer.Varint(record.Grant);
             writer.Varint(record.Remaining);
+            if (record.Deadline is { } deadline)
+                writer.Varint(deadline);
         });
     }
 
@@ -45,6 +50,8 @@ internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Re
     {
         WireReader reader = new(bytes);
         LeaseRecord record = new(reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), reader.Varint(long.MaxValue));
+        if (reader.Remaining > 0)
+            record = record with { Deadline = reader.Varint(long.MaxValue) };
         Invariant.Check(reader.Complete);
         return record;
     }

@@ -17,6 +17,9 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
     /// <summary>What the batch granted and ended, in order.</summary>
     public IReadOnlyList<LeaseChange> Changes => _changes;
 
+    /// <summary>The last reading of the clock in this batch, or null.</summary>
+    public ClockRecord? Clock { get; private set; }
+
     public bool Has(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
 
     /// <summary>Grants a lease; false when there is one of that id.</summary>
@@ -48,12 +51,14 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
     }
 
     /// <summary>
-    /// Takes what the leader of the present term read on its clock. What has ended is ended here, each lease at a revision of its own; of the
-    /// others it is noted how much is left.
+    /// Stores what the leader of the current term has measured. Each expired lease is deleted at a revision of its own. The clock and the other
+    /// readings change no revision.
     /// </summary>
-    public void Take(IReadOnlyList<LeaseReading> readings)
+    public void Take(ReadLeasesCommand read, long index)
     {
-        foreach (LeaseReading reading in readings)
+        if (read.Clock is not null)
+            (Clock = new ClockRecord(index, read.Clock)).Write(transaction);
+        foreach (LeaseReading reading in read.Readings)
         {
             if (transaction.GetBlob(BlobNames.Lease(reading.Id)) is not { } found)
                 continue;
@@ -62,7 +67,8 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
                 continue;
             if (reading.Remaining > 0)
             {
-                Write(reading.Id, record with { Remaining = Math.Min(reading.Remaining, record.TimeToLive) });
+                long? deadline = reading.Remaining < LeaseReading.Held ? read.Clock?.Time.For(reading.Id) + reading.Remaining : null;
+                Write(reading.Id, record with { Remaining = Math.Min(reading.Remaining, record.TimeToLive), Deadline = deadline });
                 continue;
             }
             transaction.BeginCommand();

@@ -1,0 +1,29 @@
+using RaftKv.Commands;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// Lets every member keep the cluster's clock running between two log entries, so that a new leader loses no time. The estimate is the last
+/// replicated reading plus the time measured here since, so it is never ahead. Not thread-safe: the keeper's lock guards it.
+/// </summary>
+internal sealed class ClockEstimate
+{
+    private long _index = -1;
+
+    /// <summary>The cluster's clock minus this process's <see cref="LeaseTime"/>.</summary>
+    public ClockTime Offset { get; private set; }
+
+    /// <summary>Takes a time that the cluster's clock has reached.</summary>
+    /// <param name="index">The log entry of the reading that the time was counted from.</param>
+    /// <param name="reached">The time.</param>
+    /// <param name="now">The local time.</param>
+    public void Observe(long index, ClockTime reached, ClockTime now)
+    {
+        ClockTime offset = reached - now;
+        // A newer reading wins even if it is behind the estimate, because its leader has set deadlines by it.
+        if (index > _index)
+            (_index, Offset) = (index, offset);
+        else if (index == _index)
+            Offset = new ClockTime(Math.Max(Offset.Running, offset.Running), Math.Max(Offset.Total, offset.Total));
+    }
+}

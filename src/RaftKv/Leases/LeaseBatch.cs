@@ -1,0 +1,22 @@
+using RaftKv.Commands;
+
+namespace RaftKv.Leases;
+
+/// <summary>The content of one log entry of the leader, and the requests that wait for it.</summary>
+internal sealed class LeaseBatch
+{
+    public List<LeaseReading> Readings { get; } = [];
+
+    /// <summary>The renewals to acknowledge once the entry is applied.</summary>
+    public List<LeaseCall> Calls { get; } = [];
+
+    /// <summary>What <see cref="LeaseEntry.Recorded"/> becomes once the entry is applied.</summary>
+    public Dictionary<LeaseEntry, long> Recorded { get; } = [];
+
+    public List<LeaseEntry> Expiring { get; } = [];
+
+    /// <summary>Null before the format with the cluster's clock is active.</summary>
+    public ClockReading? Clock { get; set; }
+
+    public bool IsEmpty => Readings.Count == 0 && Clock is null;
+}

@@ -1,0 +1,117 @@
+using RaftKv.Leases;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Testing;
+using RaftKv.Transactions;
+
+namespace RaftKv.Tests.Leases;
+
+/// <summary>Keys and leases keep their time through restarts and leader changes. Months pass on a fake clock.</summary>
+public sealed class DeploymentTests
+{
+    private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
+
+    private readonly ManualTime _time = new() { Epoch = new DateTimeOffset(2031, 1, 1, 0, 0, 0, TimeSpan.Zero) };
+
+    [Theory, Long]
+    [InlineData(1, 30 * 24, 7 * 24)]
+    [InlineData(3, 30 * 24, 7 * 24)]
+    [InlineData(1, 24, 8)]
+    [InlineData(3, 24, 8)]
+    [InlineData(1, 30 * 24, 30 * 24)]
+    [InlineData(3, 30 * 24, 30 * 24)]
+    public async Task A_key_and_a_lease_expire_on_time_however_often_the_members_restart(int members, int hours, int hoursBetweenRestarts)
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
+        (TimeSpan life, TimeSpan between) = (TimeSpan.FromHours(hours), TimeSpan.FromHours(hoursBetweenRestarts));
+        await PutBothAsync(cluster.Members[0], life);
+
+        while (_time.Now + between < life)
+        {
+            _time.Advance(between);
+            await cluster.RestartAsync(await cluster.WaitForLeaderAsync());
+            await UntilServedAsync(cluster);
+        }
+        _time.Now = life - Second;
+        Assert.Equal(2, await cluster.Members[0].CountAsync(KeyRange.All));
+
+        _time.Now = life + Second;
+        await UntilGoneAsync(cluster, "leased");
+        _time.Now = (life * 1.01) + (3 * Second);
+        await UntilGoneAsync(cluster, "expiring");
+    }
+
+    [Theory]
+    [InlineData(1, "read")]
+    [InlineData(1, "serializable read")]
+    [InlineData(1, "transaction")]
+    [InlineData(3, "read")]
+    public async Task Downtime_counts_for_a_key_from_the_first_request_on_but_not_for_a_lease(int members, string first)
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
+        KeyValueStore leader = await cluster.WaitForLeaderAsync();
+        await PutBothAsync(leader, 5 * Second);
+        _time.Advance(Second);
+        await leader.Leases.GetAsync(1);
+        await cluster.StopAsync(leader);
+        await cluster.DisposeAsync();
+
+        _time.Advance(12 * Second);
+        foreach (KeyValueStore member in cluster.Members.ToArray())
+            await cluster.RestartAsync(member);
+
+        KeyValueStore store = cluster.Members[0];
+        Transaction create = Transaction.When(Compare.Version("expiring").Equal(0)).Then(Operation.Put("other", ""));
+        Assert.True(first == "transaction"
+            ? (await store.TransactAsync(create)).Succeeded
+            : await store.GetAsync("expiring", new ReadOptions { Serializable = first != "read" }) is null);
+        Assert.Equal(4 * Second, (await store.Leases.GetAsync(1))!.Remaining);
+    }
+
+    [Fact]
+    public async Task A_transfer_of_leadership_does_not_extend_a_held_lease()
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, _time);
+        KeyValueStore leader = await cluster.WaitForLeaderAsync();
+        await leader.Leases.GrantAsync(100 * Second, 1);
+        _time.Advance(30 * Second);
+
+        await leader.TransferLeadershipAsync();
+
+        await Until.True(async () => (await leader.Leases.GetAsync(1))!.Remaining == 70 * Second, "the next leader has the deadline");
+    }
+
+    [Fact]
+    public async Task The_clock_changes_no_revision_and_is_not_logged_without_leases()
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time);
+        KeyValueStore store = cluster.Members[0];
+        await store.Leases.GrantAsync(TimeSpan.FromDays(1), 1);
+        (long revision, long granted) = (store.Status.Revision, store.Status.Applied.Value);
+
+        _time.Advance(TimeSpan.FromHours(1));
+        await Until.True(() => store.Status.Applied.Value > granted, "the clock is logged");
+        await store.Leases.RevokeAsync(1);
+        long? before = await store.Records.ChangeAsync([new() { Name = "mark" }]);
+        _time.Advance(TimeSpan.FromDays(2));
+
+        Assert.Equal(before + 1, await store.Records.ChangeAsync([new() { Name = "mark" }]));
+        Assert.Equal(revision, store.Status.Revision);
+    }
+
+    private static async Task PutBothAsync(KeyValueStore store, TimeSpan life)
+    {
+        await store.PutAsync("expiring", "", new PutOptions { TimeToLive = life });
+        await store.Leases.GrantAsync(life, 1);
+        await store.PutAsync("leased", "", new PutOptions { Lease = 1 });
+    }
+
+    private static async Task UntilServedAsync(MemoryCluster cluster)
+    {
+        await cluster.WaitForLeaderAsync();
+        foreach (KeyValueStore member in cluster.Members)
+            await member.Leases.GetAsync(1);
+    }
+
+    private static Task UntilGoneAsync(MemoryCluster cluster, string key) =>
+        Until.True(async () => await cluster.Members[0].GetAsync(key) is null, $"{key} expires");
+}
