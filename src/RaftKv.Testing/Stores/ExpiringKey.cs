@@ -89,7 +89,8 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
         _share = Math.Min(_share, workload.FastestClock);
         // A new leader takes a jump of the wall clocks for downtime if a quorum agrees. The quorum can be one member, and changes during a run.
         int jumped = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
-        _isMisjudged |= !workload.AreAllSound || (jumped > 0 && 2 * jumped > workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length);
+        int? voters = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
+        _isMisjudged |= !workload.AreAllSound || 2 * jumped > voters;
         foreach (SimulatedNode node in workload.SoundMembers())
         {
             try

@@ -28,7 +28,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     private readonly Dictionary<long, Shared> _current = [];
     private int _pruneCount = PruneCountMin;
 
-    /// <summary>A step is at most this fraction of the time to live, plus 400 ms. Fewer steps need fewer leases, and make keys expire later.</summary>
+    /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
     public int StepsPerTimeToLive { get; init; } = 400;
 
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>

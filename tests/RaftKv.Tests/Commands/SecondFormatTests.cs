@@ -34,6 +34,19 @@ public sealed class SecondFormatTests
     ];
 
     [Fact]
+    public void A_reading_of_the_clock_has_its_documented_bytes_and_needs_the_sixth_format()
+    {
+        ClockReading clock = new(new ClockTime(4, 5), [(new NodeId(6), 7)]);
+
+        ReadOnlyMemory<byte> bytes = CommandCodec.Write(new ReadLeasesCommand(9, [new LeaseReading(1, 2, 3)], clock));
+
+        Assert.Equal([6, 16, 9, 1, 1, 0, 0, 0, 0, 0, 0, 0, 2, 3, 4, 5, 1, 6, 7], bytes.ToArray());
+        Assert.Equal(OperationStatus.Done, CommandCodec.TryRead(bytes, MachineFormat.Sixth, out StoreCommand? read));
+        Assert.Equal(bytes.ToArray(), CommandCodec.Write(read!).ToArray());
+        Assert.Equal(OperationStatus.InvalidData, CommandCodec.TryRead(bytes, MachineFormat.Fifth, out _));
+    }
+
+    [Fact]
     public void What_is_written_is_read_back_and_is_no_command_before_the_format_is_active()
     {
         foreach (StoreCommand command in _commands)

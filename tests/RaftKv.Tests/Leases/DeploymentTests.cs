@@ -81,6 +81,25 @@ public sealed class DeploymentTests
     }
 
     [Fact]
+    public async Task The_time_without_a_quorum_does_not_count_for_a_lease_on_a_member_that_keeps_running()
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, _time);
+        KeyValueStore leader = await cluster.WaitForLeaderAsync();
+        await PutBothAsync(leader, 100 * Second);
+        _time.Advance(60 * Second);
+        cluster.Partition(cluster.Members[0]);
+        cluster.Partition(cluster.Members[1]);
+        await Until.True(() => cluster.Members.All(static member => member.Leader is null), "no member knows a leader");
+
+        _time.Advance(TimeSpan.FromHours(1));
+        cluster.Heal();
+
+        await UntilServedAsync(cluster);
+        await UntilGoneAsync(cluster, "expiring");
+        Assert.Equal(40 * Second, (await leader.Leases.GetAsync(1))!.Remaining);
+    }
+
+    [Fact]
     public async Task The_clock_changes_no_revision_and_is_not_logged_without_leases()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time);

@@ -40,7 +40,7 @@ internal sealed class ExpiringItem(string key, long timeToLive, long lease)
     /// <summary>A lease may last longer by this time. A key with a time to live may not.</summary>
     public void Excuse(long micros) => _latest += lease == 0 ? 0 : micros;
 
-    /// <summary>A crash loses the time since the last renewal of a held lease, the time since the clock was logged, and the time to notice it.</summary>
+    /// <summary>A crash loses the time since a held lease was renewed or since the clock was logged, plus the time to notice it.</summary>
     public void ExcuseCrash() => Excuse(Math.Max(Math.Min(timeToLive * 4 / 10, 45 * Second), 5 * Second) + (3 * Second));
 
     /// <summary>All members were down from this time on. A lease that was valid then must last that much longer.</summary>
