@@ -155,7 +155,7 @@ public sealed class OptimisticTransaction
         }
     }
 
-    private void Write(string key, byte[]? value, PutOptions? options)
+    internal void Write(string key, byte[]? value, PutOptions? options)
     {
         ArgumentNullException.ThrowIfNull(key);
         if (options is { KeepsValue: true })

@@ -6,16 +6,31 @@ namespace RaftKv.Coordination;
 /// <summary>A queue item that this consumer holds exclusively. If it is released or lost before completion, it is delivered again.</summary>
 public sealed class QueueItem : Hold
 {
-    private readonly ReadOnlyMemory<byte> _key;
+    private readonly QueueKeys _keys;
+    private readonly string _id;
 
-    internal QueueItem(Place place, KeyValue pair)
-        : base(place) => (_key, Value) = (pair.Key, pair.Value);
+    internal QueueItem(Place place, QueueKeys keys, KeyValue pair, AttemptRecord before, int? attemptsMax)
+        : base(place)
+    {
+        (_keys, _id, Value) = (keys, keys.Items.IdOf(pair), pair.Value);
+        (Attempt, PreviousReason) = (before.Next().Count, before.Reason);
+        IsLastAttempt = Attempt >= attemptsMax;
+    }
 
     /// <summary>The value that was enqueued.</summary>
     public ReadOnlyMemory<byte> Value { get; }
 
     /// <summary><see cref="Value"/> read as UTF-8.</summary>
     public string ValueText => Encoding.UTF8.GetString(Value.Span);
+
+    /// <summary>The number of this delivery, starting at 1. Deliveries to consumers that crashed are included.</summary>
+    public int Attempt { get; }
+
+    /// <summary>Whether the item becomes a dead letter unless this attempt completes it. See <see cref="TakeOptions.AttemptsMax"/>.</summary>
+    public bool IsLastAttempt { get; }
+
+    /// <summary>The reason that the previous attempt passed to <see cref="AbandonAsync"/>, or null.</summary>
+    public string? PreviousReason { get; }
 
     /// <summary>Marks the item as processed, and removes it from the queue.</summary>
     /// <param name="results">Operations that run in the same transaction as the removal, so that they take effect exactly once.</param>
@@ -24,15 +39,66 @@ public sealed class QueueItem : Hold
     /// With <see cref="RaftKvError.LeaseNotFound"/>, this consumer no longer holds the item, and nothing was written. For other errors, see
     /// <see cref="RaftKvException.Outcome"/>.
     /// </exception>
-    public async ValueTask CompleteAsync(IReadOnlyList<Operation>? results = null, CancellationToken cancellationToken = default)
+    public async ValueTask CompleteAsync(IReadOnlyList<Operation>? results = null, CancellationToken cancellationToken = default) =>
+        await TryCompleteAsync(Transaction.Always(results ?? []), cancellationToken).InPlace();
+
+    /// <summary>Completes the item and commits a transaction atomically, if the transaction's conditions are true.</summary>
+    /// <param name="transaction">The conditions and the writes.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be completed.</param>
+    /// <returns>False if a condition is false. Then nothing was written, and this consumer still holds the item.</returns>
+    /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, this consumer no longer holds the item, and nothing was written. For other errors, see
+    /// <see cref="RaftKvException.Outcome"/>.
+    /// </exception>
+    public ValueTask<bool> TryCompleteAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
-        Operation[] leaves = [Operation.Delete(KeyRange.Single(_key)), Operation.Delete(KeyRange.Single(Place.Key)), .. results ?? []];
+        ArgumentNullException.ThrowIfNull(transaction);
+        if (transaction.Failure.Count > 0)
+        {
+            throw new ArgumentException(
+                "The transaction has an Else branch, but a false condition writes nothing. Wrap it in Operation.Nested.", nameof(transaction));
+        }
+        Operation[] removal = [_keys.Items.Delete(_id), _keys.Claims.Delete(_id), _keys.Attempts.Delete(_id)];
+        return EndAsync(Transaction.When(transaction.Compares).Then(removal).Then(transaction.Success), cancellationToken);
+    }
+
+    /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
+    /// <param name="delay">The minimum time until the next delivery. It is counted like <see cref="PutOptions.TimeToLive"/>.</param>
+    /// <param name="reason">Why the attempt failed. The first 500 characters are kept for the next consumer or the dead letter.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be given back.</param>
+    /// <exception cref="InvalidRequestException">The delay is negative or longer than 100 years.</exception>
+    /// <exception cref="RaftKvException">
+    /// With <see cref="RaftKvError.LeaseNotFound"/>, this consumer no longer holds the item, and nothing was written. For other errors, see
+    /// <see cref="RaftKvException.Outcome"/>.
+    /// </exception>
+    public async ValueTask AbandonAsync(TimeSpan delay = default, string? reason = null, CancellationToken cancellationToken = default)
+    {
+        QueueKeys.CheckDelay(delay);
+        AttemptRecord record = new(Attempt, reason);
+        Operation[] writes = IsLastAttempt
+            ? _keys.DeadLetter(_id, record)
+            : [Operation.Put(_keys.Attempts.Key(_id), record.Write()), delay > TimeSpan.Zero ? _keys.Delay(_id, delay) : _keys.Claims.Delete(_id)];
+        await EndAsync(Transaction.Always(writes), cancellationToken).InPlace();
+    }
+
+    // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
+    private async ValueTask<bool> EndAsync(Transaction transaction, CancellationToken cancellationToken)
+    {
         KeyMonitor monitor = Place.Lease.Monitor!;
         monitor.ExpectsDeletion = true;
         try
         {
-            await Commits.UnlessResponseLostAsync(TransactAsync(Transaction.Always(leaves), cancellationToken)).InPlace();
+            // Nesting the transaction would leave the caller fewer of TransactionOperationsMax.
+            Transaction guarded = Transaction.When([Guard, Place.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
+            if (await Place.Store.TryCommitAsync(guarded, cancellationToken).InPlace() is { Succeeded: false })
+            {
+                // This throws if the item is no longer held. Otherwise one of the caller's conditions was false.
+                await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
+                return false;
+            }
             await Place.ForgetAsync().InPlace();
+            return true;
         }
         finally
         {

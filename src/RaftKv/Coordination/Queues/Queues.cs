@@ -1,55 +1,149 @@
-using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
 /// <summary>Distributed work queues with at-least-once delivery. An item stays in its queue until a consumer completes it.</summary>
 /// <remarks>
-/// Items are delivered oldest first. An item is delivered again if its consumer crashes or releases it. Make the processing idempotent, or write its
-/// results with <see cref="QueueItem.CompleteAsync"/>.
+/// Items are delivered oldest first. An item is delivered again if its consumer crashes or releases it. If it fails a second time, it waits behind
+/// the other items. Make the processing idempotent, or write its results with <see cref="QueueItem.CompleteAsync"/>.
 /// </remarks>
 public sealed class Queues
 {
+    private const int DeadLettersPerPage = 100;
+
+    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly LeasePool _leases;
     private readonly Func<string, WaitingLine> _line;
+    private readonly ItemIdSource _ids;
+    private readonly ItemSearch _search;
 
     internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitingLine> line) =>
-        (_store, _time, _leases, _line) = (store, time, leases, line);
+        (_store, _time, _leases, _line, _ids, _search) = (store, time, leases, line, new ItemIdSource(store), new ItemSearch(store));
 
     /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="value">The item.</param>
     /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
-    public async ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default)
+    public ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
+        EnqueueAsync(name, value, TimeSpan.Zero, cancellationToken);
+
+    /// <summary>Adds an item that is not delivered before a delay has passed.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="delay">The minimum time until the first delivery. It is counted like <see cref="PutOptions.TimeToLive"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
+    /// <exception cref="InvalidRequestException">The delay is negative or longer than 100 years.</exception>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
+    [OverloadResolutionPriority(-1)]
+    public async ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, TimeSpan delay, CancellationToken cancellationToken = default)
     {
-        ArgumentException.ThrowIfNullOrEmpty(name);
-        // The store's revision is a clock on which everybody agrees: producers need not agree on numbers among themselves.
-        RangeResult now = await _store.RangeAsync(KeyRange.Single(name), new RangeOptions { CountOnly = true }, cancellationToken).InPlace();
-        string number = now.Revision.ToString("d19", CultureInfo.InvariantCulture);
-        byte[] key = KeyRange.Bytes($"{Items(name)}{number}-{Surroundings.Draw(_store):x16}");
-        await _store.PutAsync(key, value, cancellationToken: cancellationToken).InPlace();
+        QueueKeys keys = new(name);
+        string id = await NewIdAsync(keys, delay, cancellationToken).InPlace();
+        if (delay == TimeSpan.Zero)
+            await _store.PutAsync(keys.Items.Key(id), value, cancellationToken: cancellationToken).InPlace();
+        else
+            await _store.TryCommitAsync(Delayed(keys, id, value, delay), cancellationToken).InPlace();
     }
 
-    /// <summary>Takes the oldest item that no other consumer holds, and waits if there is none.</summary>
+    /// <summary>Adds an item as JSON.</summary>
     /// <param name="name">The queue's name.</param>
-    /// <param name="options">How long to wait, and how soon the item is redelivered if this consumer crashes.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="type">The JSON type information of the item.</param>
+    /// <param name="delay">The minimum time until the first delivery.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
+    [OverloadResolutionPriority(-1)]
+    public ValueTask EnqueueAsync<T>(
+        string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
+        EnqueueAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
+
+    /// <summary>Adds an item when an optimistic transaction commits. This never causes a conflict.</summary>
+    /// <param name="transaction">A transaction on the same store.</param>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="delay">The minimum time from the commit to the first delivery.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public async ValueTask EnqueueAsync(
+        OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, TimeSpan delay = default,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        QueueKeys keys = new(name);
+        string id = await NewIdAsync(keys, delay, cancellationToken).InPlace();
+        transaction.Write(keys.Items.Text(id), value.ToArray(), options: null);
+        if (delay > TimeSpan.Zero)
+            transaction.Put(keys.Claims.Text(id), "", new PutOptions { TimeToLive = delay });
+    }
+
+    /// <summary>Adds an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
+    /// <param name="transaction">A transaction on the same store.</param>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="type">The JSON type information of the item.</param>
+    /// <param name="delay">The minimum time from the commit to the first delivery.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask EnqueueAsync<T>(
+        OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default,
+        CancellationToken cancellationToken = default) =>
+        EnqueueAsync(transaction, name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
+
+    /// <summary>Creates an operation that adds an item, for a <see cref="Transaction"/> with other writes. The call itself writes nothing.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="delay">The minimum time from the commit to the first delivery.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>An operation for one item, to be committed once. The item's position in the queue is determined by this call.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public async ValueTask<Operation> PrepareEnqueueAsync(
+        string name, ReadOnlyMemory<byte> value, TimeSpan delay = default, CancellationToken cancellationToken = default)
+    {
+        QueueKeys keys = new(name);
+        string id = await NewIdAsync(keys, delay, cancellationToken).InPlace();
+        return delay == TimeSpan.Zero ? Operation.Put(keys.Items.Key(id), value) : Operation.Nested(Delayed(keys, id, value, delay));
+    }
+
+    /// <summary>Creates an operation that adds an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="type">The JSON type information of the item.</param>
+    /// <param name="delay">The minimum time from the commit to the first delivery.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>An operation for one item, to be committed once. The item's position in the queue is determined by this call.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<Operation> PrepareEnqueueAsync<T>(
+        string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
+        PrepareEnqueueAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
+
+    /// <summary>Takes the first item that is ready, and waits if there is none.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="options">
+    /// How long to wait, and how soon the item is redelivered if this consumer crashes. To limit the attempts, pass <see cref="TakeOptions"/>.
+    /// </param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The item, or null if none was available within <see cref="WaitOptions.WaitTimeout"/>.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<QueueItem?> TakeAsync(string name, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ArgumentException.ThrowIfNullOrEmpty(name);
+        QueueKeys keys = new(name);
         WaitOptions how = options ?? WaitOptions.Default;
+        int? attemptsMax = (how as TakeOptions)?.AttemptsMax;
         HoldRules.Check(how);
+        HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         Patience patience = new(_time, how.WaitTimeout);
         WaitingLine takers = _line($"{name}/takers");
         while (true)
         {
-            // Of those who want an item only the first one looks for it.
+            // Only the first waiting consumer searches, so consumers do not compete for the same item.
             (Place? place, _) = await takers.WaitAsync(LineRule.Alone, default, how.TimeToLive, patience, cancellationToken).InPlace();
             if (place is null)
                 return null;
@@ -57,14 +151,14 @@ public sealed class Queues
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, place.Lease.Ended);
             try
             {
-                QueueItem? item = await TakeAsync(name, place, patience, either.Token).InPlace();
+                QueueItem? item = await new ItemTaker(keys, place, _leases, _ids, attemptsMax).TakeAsync(_search, patience, either.Token).InPlace();
                 isTaken = item is not null;
                 if (isTaken || patience.IsOver)
                     return item;
             }
             catch (OperationCanceledException) when (either.IsCancellationRequested)
             {
-                // If the place was lost, because the process stood still, another one is taken.
+                // If the lease was lost, for example in a process pause, the consumer joins the wait queue again.
                 cancellationToken.ThrowIfCancellationRequested();
             }
             finally
@@ -75,59 +169,83 @@ public sealed class Queues
         }
     }
 
-    private static string Items(string name) => $"{name}/items/";
-
-    private static string Taken(string name) => $"{name}/taken/";
-
-    // Null: the time is up, or the place is lost.
-    private async ValueTask<QueueItem?> TakeAsync(string name, Place place, Patience patience, CancellationToken cancellationToken)
+    /// <summary>Reads a queue's depth, the age of its oldest ready item, and the number of its dead letters.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default)
     {
-        KeyRange itemsAndTaken = KeyRange.Between(KeyRange.Bytes(Items(name)), KeyRange.Prefix(Taken(name)).End!.Value);
-        while (true)
-        {
-            (KeyValue? oldest, long revision) = await FindAsync(name, cancellationToken).InPlace();
-            if (oldest is not null)
-            {
-                byte[] taken = KeyRange.Bytes(Taken(name) + oldest.KeyText[Items(name).Length..]);
-                KeyRange item = KeyRange.Single(oldest.Key);
-                TransactionResult? took = await _store.TryCommitAsync(
-                    Transaction.When(place.Guard, Compare.Version(KeyRange.Single(taken)).Equal(0), Compare.Version(item).NotEqual(0)).Then(
-                        Operation.Delete(KeyRange.Single(place.Key)),
-                        Operation.Put(taken, default, new PutOptions { Lease = place.Lease.Id }),
-                        Operation.Range(item)),
-                    cancellationToken).InPlace();
-                if (took is { Succeeded: false })
-                    return null;
+        QueueKeys keys = new(name);
+        Operation[] reads = [.. new[] { keys.Items, keys.Claims, keys.DeadLetters }.Select(static folder => Operation.Range(folder.All, CountOnly))];
+        TransactionResult counted = await _store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
+        long[] counts = [.. counted.Results.Select(static read => ((RangeResult)read).Count)];
+        (long items, long claims, long dead) = (counts[0], counts[1], counts[2]);
+        string? first = (await _search.FindAsync(keys, cancellationToken).InPlace()).Ready;
+        TimeSpan? age = first is null ? TimeSpan.Zero : _time.GetUtcNow() - ItemId.DueTimeOf(first);
+        return new QueueStatus(Math.Max(0, items - dead), Math.Max(0, items - claims), dead, age < TimeSpan.Zero ? TimeSpan.Zero : age);
+    }
 
-                // A large item does not come with the response of a retry.
-                long? takenAt = took?.Revision ?? await TakenAtAsync(taken, place, cancellationToken).InPlace();
-                KeyValue? pair = took is null
-                    ? await _store.GetAsync(oldest.Key, cancellationToken: cancellationToken).InPlace()
-                    : ((RangeResult)took.Results[2]).Items[0];
-                if (takenAt is null || pair is null)
-                    return null;
-                place.GoOn();
-                return new QueueItem(new Place(_store, _leases, place.Lease, taken, takenAt.Value), pair);
+    /// <summary>Lists a queue's dead letters in queue order. You can requeue or delete them while you enumerate.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="cancellationToken">Cancels the enumeration.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public async IAsyncEnumerable<DeadLetter> ListDeadLettersAsync(
+        string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        QueueKeys keys = new(name);
+        // A letter that is requeued may fail again and get a later ID. The revision keeps it out, so that the enumeration ends.
+        long start = 0;
+        for (KeyRange? rest = keys.DeadLetters.All; rest is not null;)
+        {
+            RangeOptions next = new() { Limit = DeadLettersPerPage, ModRevisionMax = start };
+            RangeResult page = await _store.RangeAsync(rest, next, cancellationToken).ConfigureAwait(false);
+            start = start == 0 ? page.Revision : start;
+            foreach (KeyValue record in page.Items)
+            {
+                string id = keys.DeadLetters.IdOf(record);
+                if (ItemId.IsValid(id) && await _store.GetAsync(keys.Items.Key(id), null, cancellationToken).ConfigureAwait(false) is { } item)
+                    yield return new DeadLetter(id, item.Value, AttemptRecord.Read(record));
             }
-            if (patience.IsOver)
-                return null;
-            await patience.UntilChangedAsync(_store, itemsAndTaken, revision, onlyDeletes: false, cancellationToken).InPlace();
+            rest = page.More ? rest.After(page.Items[^1].Key) : null;
         }
     }
 
-    // Null if the lease has expired meanwhile; another taker may have the item then.
-    private async ValueTask<long?> TakenAtAsync(byte[] taken, Place place, CancellationToken cancellationToken) =>
-        await _store.GetAsync(taken, cancellationToken: cancellationToken).InPlace() is { } mark && mark.Lease == place.Lease.Id
-            ? mark.CreateRevision
-            : null;
+    /// <summary>Makes a dead letter ready again. Its next delivery is attempt 1.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="id">The <see cref="DeadLetter.Id"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be requeued.</param>
+    /// <returns>False if the queue has no such dead letter.</returns>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was requeued.</exception>
+    public ValueTask<bool> RequeueDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
+        ChangeDeadLetterAsync(name, id, keys => [keys.DeadLetters.Delete(id), keys.Claims.Delete(id)], cancellationToken);
 
-    // There are at most as many before it as are taken.
-    private async ValueTask<(KeyValue? Oldest, long Revision)> FindAsync(string name, CancellationToken cancellationToken)
+    /// <summary>Deletes a dead letter permanently.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="id">The <see cref="DeadLetter.Id"/>.</param>
+    /// <param name="cancellationToken">Cancels the wait. The item may still be deleted.</param>
+    /// <returns>False if the queue has no such dead letter.</returns>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was deleted.</exception>
+    public ValueTask<bool> DeleteDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
+        ChangeDeadLetterAsync(name, id, keys => keys.Remove(id), cancellationToken);
+
+    private static Transaction Delayed(QueueKeys keys, string id, ReadOnlyMemory<byte> value, TimeSpan delay) =>
+        Transaction.Always(Operation.Put(keys.Items.Key(id), value), keys.Delay(id, delay));
+
+    private async ValueTask<string> NewIdAsync(QueueKeys keys, TimeSpan delay, CancellationToken cancellationToken)
     {
-        RangeResult taken = await _store.RangeAsync(KeyRange.Prefix(Taken(name)), new RangeOptions { KeysOnly = true }, cancellationToken).InPlace();
-        RangeResult items = await _store.RangeAsync(
-            KeyRange.Prefix(Items(name)), new RangeOptions { KeysOnly = true, Limit = taken.Items.Count + 1 }, cancellationToken).InPlace();
-        HashSet<string> numbers = [.. taken.Items.Select(pair => pair.KeyText[Taken(name).Length..])];
-        return (items.Items.FirstOrDefault(pair => !numbers.Contains(pair.KeyText[Items(name).Length..])), taken.Revision);
+        QueueKeys.CheckDelay(delay);
+        RangeResult now = await _store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
+        return _ids.Next(now.Revision, _time.GetUtcNow() + delay);
+    }
+
+    private async ValueTask<bool> ChangeDeadLetterAsync(
+        string name, string id, Func<QueueKeys, Operation[]> change, CancellationToken cancellationToken)
+    {
+        QueueKeys keys = new(name);
+        ArgumentNullException.ThrowIfNull(id);
+        if (!ItemId.IsValid(id))
+            return false;
+        Transaction transaction = Transaction.When(Compare.Version(keys.DeadLetters.Single(id)).NotEqual(0)).Then(change(keys));
+        return await _store.TryCommitAsync(transaction, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 }

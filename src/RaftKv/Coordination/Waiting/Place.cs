@@ -88,7 +88,7 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
         try
         {
             // The condition keeps a deletion that comes late from another hold on the same lease.
-            Transaction leave = Transaction.When(Guard).Then(Operation.Delete(KeyRange.Single(key)));
+            Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
             if (lease.Lives && await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace())
             {
                 Go(isDeleted: true);

@@ -1,0 +1,25 @@
+using System.Text;
+
+namespace RaftKv.Coordination;
+
+/// <summary>An item that has used all its attempts. It is not delivered unless you call <see cref="Queues.RequeueDeadLetterAsync"/>.</summary>
+public sealed class DeadLetter
+{
+    internal DeadLetter(string id, ReadOnlyMemory<byte> value, AttemptRecord record) =>
+        (Id, Value, Attempts, Reason) = (id, value, record.Count, record.Reason);
+
+    /// <summary>Identifies the dead letter within its queue.</summary>
+    public string Id { get; }
+
+    /// <summary>The value that was enqueued.</summary>
+    public ReadOnlyMemory<byte> Value { get; }
+
+    /// <summary><see cref="Value"/> read as UTF-8.</summary>
+    public string ValueText => Encoding.UTF8.GetString(Value.Span);
+
+    /// <summary>How often the item was delivered.</summary>
+    public int Attempts { get; }
+
+    /// <summary>The reason that the last consumer gave. Null if that consumer crashed, or released the item without a reason.</summary>
+    public string? Reason { get; }
+}

@@ -1,0 +1,93 @@
+using System.Collections.Concurrent;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Finds the first item of a queue that has no claim, without reading all claims.</summary>
+/// <remarks>
+/// The store counts a range without returning its keys. A range of IDs with as many claims as items has no ready item, and is skipped. Any other
+/// range is bisected. The first split is at the furthest item that this process has found, so the next new item usually costs one request.
+/// </remarks>
+internal sealed class ItemSearch(IKeyValueStore store)
+{
+    private const int PageSize = 16;
+
+    private static readonly RangeOptions FirstKeys = new() { KeysOnly = true, Limit = PageSize };
+
+    // A step of the bisection mostly needs the counts.
+    private static readonly RangeOptions FewKeys = new() { KeysOnly = true, Limit = PageSize / 4 };
+
+    // Any split point gives the same result. Only queues with a page of claims have one.
+    private readonly ConcurrentDictionary<string, string> _splits = new();
+
+    public async ValueTask<Result> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
+    {
+        string? split = _splits.GetValueOrDefault(keys.Name);
+        Page[] first = await ReadAsync(keys, Bounds(QueueKeys.Folder.First, split, QueueKeys.Folder.End), FirstKeys, cancellationToken).InPlace();
+        Stack<Page> pages = new(Enumerable.Reverse(first));
+        List<string> orphans = [];
+        string? ready = null;
+        while (ready is null && pages.TryPop(out Page? page))
+        {
+            orphans.AddRange(page.Orphans);
+            ready = page.Ready;
+            if (ready is not null || page.ReadUpTo is not { } last)
+                continue;
+            Page[] halves = await ReadAsync(keys, Bounds(last + '\0', Middle(last, page), page.End), FewKeys, cancellationToken).InPlace();
+            foreach (Page half in Enumerable.Reverse(halves))
+                pages.Push(half);
+        }
+
+        if (first.Sum(static page => page.Claims) < PageSize)
+            _splits.TryRemove(keys.Name, out _);
+        else if (string.CompareOrdinal(ready, split) > 0)
+            _splits[keys.Name] = ready!;
+        return new Result(ready, first[0].Revision, orphans);
+    }
+
+    private static string[] Bounds(string from, string? split, string end) => split is null ? [from, end] : [from, split, end];
+
+    // Null if the rest cannot be split. It is then read page by page.
+    private static string? Middle(string last, Page page)
+    {
+        if (!ItemId.IsValid(last))
+            return null;
+        UInt128 low = ItemId.PositionOf(last);
+        UInt128 high = ItemId.IsValid(page.End) ? ItemId.PositionOf(page.End) : new UInt128((ulong)page.Revision + 1, 0);
+        return high > low + 1 ? ItemId.Create(low + (high - low) / 2, due: null) : null;
+    }
+
+    // Reads the beginning of each range between two bounds, all at one revision.
+    private async ValueTask<Page[]> ReadAsync(QueueKeys keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
+    {
+        QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.Attempts];
+        Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
+            .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
+        TransactionResult found = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
+        return [.. found.Results.Cast<RangeResult>().Chunk(folders.Length).Select((read, at) => ToPage(keys, read, bounds[at + 1], found.Revision))];
+    }
+
+    private static Page ToPage(QueueKeys keys, RangeResult[] read, string end, long revision)
+    {
+        (RangeResult items, RangeResult claims, RangeResult attempts) = (read[0], read[1], read[2]);
+        string[] itemIds = [.. items.Items.Select(keys.Items.IdOf)];
+        string[] claimIds = [.. claims.Items.Select(keys.Claims.IdOf)];
+        // Up to this ID, the page has every item and every claim.
+        string? last = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
+        bool isAllClaimed = items.Count == claims.Count && itemIds.SequenceEqual(claimIds);
+        return new Page(
+            itemIds.Except(claimIds).FirstOrDefault(IsDecided),
+            [.. claimIds.Concat(attempts.Items.Select(keys.Attempts.IdOf)).Except(itemIds).Where(IsDecided)],
+            isAllClaimed ? null : last, end, claims.Count, revision);
+
+        bool IsDecided(string id) => (last is null || string.CompareOrdinal(id, last) <= 0) && ItemId.IsValid(id);
+    }
+
+    /// <param name="Ready">The ID of the first ready item, or null if there is none.</param>
+    /// <param name="Revision">The search has seen every change up to this revision.</param>
+    /// <param name="Orphans">IDs that have a claim or an attempt record, but no item.</param>
+    internal sealed record Result(string? Ready, long Revision, IReadOnlyList<string> Orphans);
+
+    // ReadUpTo is null if the rest of the range, up to End, need not be searched.
+    private sealed record Page(string? Ready, string[] Orphans, string? ReadUpTo, string End, long Claims, long Revision);
+}

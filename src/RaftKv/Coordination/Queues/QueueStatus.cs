@@ -1,0 +1,21 @@
+namespace RaftKv.Coordination;
+
+/// <summary>How many items a queue has, and how far its consumers are behind.</summary>
+public sealed class QueueStatus
+{
+    internal QueueStatus(long depth, long ready, long deadLetters, TimeSpan? oldestAge) =>
+        (Depth, Ready, DeadLetters, OldestAge) = (depth, ready, deadLetters, oldestAge);
+
+    /// <summary>The number of items that are ready, in work or delayed. It excludes dead letters.</summary>
+    public long Depth { get; }
+
+    /// <summary>The number of items that a consumer could take now.</summary>
+    public long Ready { get; }
+
+    /// <summary>The number of dead letters.</summary>
+    public long DeadLetters { get; }
+
+    /// <summary>The time since the first ready item was enqueued, not counting the delay with which it was enqueued.</summary>
+    /// <value>Zero if no item is ready, and null if an earlier release enqueued the item. It compares the producer's clock with this one.</value>
+    public TimeSpan? OldestAge { get; }
+}

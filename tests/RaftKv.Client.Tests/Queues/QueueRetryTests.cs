@@ -1,0 +1,148 @@
+using RaftKv.Client.Tests.Support;
+using RaftKv.Coordination;
+using RaftKv.Tests.Coordination;
+using RaftKv.Transactions;
+
+namespace RaftKv.Client.Tests.Queues;
+
+/// <summary>Attempts, delays, dead letters and transactions of a queue, embedded and through the client.</summary>
+public sealed class QueueRetryTests(Homes homes)
+{
+    private static readonly TakeOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime };
+    private static readonly TakeOptions Twice = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime, AttemptsMax = 2 };
+
+    public static TheoryData<Home> Kinds { get; } = [Home.Embedded, Home.Server, Home.Etcd];
+
+    [Theory, MemberData(nameof(Kinds))]
+    public async Task An_item_that_has_used_its_attempts_is_a_dead_letter_until_it_is_requeued_or_deleted(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        await store.Queues.EnqueueAsync("letters", "thrown"u8.ToArray());
+        await (await store.Queues.TakeAsync("letters", Twice))!.AbandonAsync(reason: "first");
+        QueueItem last = (await store.Queues.TakeAsync("letters", Twice))!;
+        Assert.Equal((2, "first", true), (last.Attempt, last.PreviousReason, last.IsLastAttempt));
+        await last.AbandonAsync(Homes.LeaseTime, "second\nline");
+        await store.Queues.EnqueueAsync("letters", "crashed"u8.ToArray());
+        for (int attempt = 1; attempt <= 2; attempt++)
+            await store.Leases.RevokeAsync((await store.Queues.TakeAsync("letters", Twice))!.Place.Lease.Id);
+
+        Assert.Null(await store.Queues.TakeAsync("letters", Twice));
+        List<DeadLetter> dead = await store.Queues.ListDeadLettersAsync("letters").ToListAsync();
+        Assert.Equal([("thrown", 2, "second\nline"), ("crashed", 2, null)], dead.Select(one => (one.ValueText, one.Attempts, one.Reason)));
+        QueueStatus status = await store.Queues.GetStatusAsync("letters");
+        Assert.Equal((0, 0, 2, TimeSpan.Zero), (status.Depth, status.Ready, status.DeadLetters, status.OldestAge));
+
+        Assert.True(await store.Queues.RequeueDeadLetterAsync("letters", dead[0].Id));
+        Assert.True(await store.Queues.DeleteDeadLetterAsync("letters", dead[1].Id));
+        QueueItem again = (await store.Queues.TakeAsync("letters", Twice))!;
+        Assert.False(await store.Queues.RequeueDeadLetterAsync("letters", dead[0].Id));
+        Assert.False(await store.Queues.DeleteDeadLetterAsync("letters", dead[0].Id));
+        Assert.Equal(("thrown", 1), (again.ValueText, again.Attempt));
+        await again.CompleteAsync();
+        Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("letters/")));
+    }
+
+    [Theory, MemberData(nameof(Kinds))]
+    public async Task A_delayed_item_lets_others_pass_and_comes_when_its_lease_ends(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        await store.Queues.EnqueueAsync("later", "enqueued"u8.ToArray(), Homes.LeaseTime);
+        await store.Queues.EnqueueAsync("later", "abandoned"u8.ToArray());
+        await using (QueueItem? first = await store.Queues.TakeAsync("later", NoWait))
+            await first!.AbandonAsync(Homes.LeaseTime * 2);
+        Assert.Null(await store.Queues.TakeAsync("later", NoWait));
+
+        List<(string, int)> received = [];
+        foreach (KeyValue claim in (await store.RangeAsync(KeyRange.Prefix("later/taken/"))).Items)
+        {
+            Task<QueueItem?> waiting = store.Queues.TakeAsync("later", new WaitOptions { TimeToLive = Homes.LeaseTime }).AsTask();
+            await store.Leases.RevokeAsync(claim.Lease);
+            QueueItem item = (await waiting)!;
+            received.Add((item.ValueText, item.Attempt));
+            await item.CompleteAsync();
+        }
+
+        Assert.Equal([("enqueued", 1), ("abandoned", 2)], received);
+    }
+
+    [Theory, MemberData(nameof(Kinds))]
+    public async Task Items_are_enqueued_in_order_and_only_if_their_transaction_commits(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        List<Operation> writes = [Operation.Put("outbox-order", "1")];
+        foreach (char letter in "abcde")
+            writes.Add(await store.Queues.PrepareEnqueueAsync("outbox", KeyRange.Bytes($"{letter}")));
+        Transaction once = Transaction.When(Compare.Version("outbox-order").Equal(0));
+        await store.TransactAsync(once.Then(writes));
+        await store.TransactAsync(once.Then(await store.Queues.PrepareEnqueueAsync("outbox", "refused"u8.ToArray())));
+        await store.TransactAsync(async transaction =>
+        {
+            string? order = await transaction.GetAsync("outbox-order");
+            await store.Queues.EnqueueAsync(transaction, "outbox", KeyRange.Bytes(order!));
+            if (order == "1")
+                await store.PutAsync("outbox-order", "2");
+        });
+
+        string received = "";
+        while (await store.Queues.TakeAsync("outbox", NoWait) is { } item)
+        {
+            received += item.ValueText;
+            Assert.False(await item.TryCompleteAsync(once));
+            await item.CompleteAsync([.. Enumerable.Range(0, 124).Select(i => Operation.Put($"outbox-results/{i}", ""))]);
+        }
+
+        Assert.Equal("abcde2", received);
+    }
+
+    [Fact]
+    public async Task Disposing_an_item_keeps_the_delay_of_an_abandonment_whose_outcome_was_unknown()
+    {
+        Interposed store = new(await homes.OpenAsync(Home.Embedded));
+        await store.Queues.EnqueueAsync("unknown", default);
+        QueueItem item = (await store.Queues.TakeAsync("unknown", NoWait))!;
+        store.After = call => call == "Transact" ? throw new RaftKvException("Lost.", WriteOutcome.Unknown) : Task.CompletedTask;
+        await Assert.ThrowsAsync<RaftKvException>(() => item.AbandonAsync(Homes.LeaseTime * 3).AsTask());
+        store.After = _ => Task.CompletedTask;
+
+        await item.DisposeAsync();
+
+        Assert.Null(await store.Queues.TakeAsync("unknown", NoWait));
+    }
+
+    [Fact]
+    public async Task The_claim_of_an_item_that_was_deleted_by_hand_is_removed_and_hides_no_other_item()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
+        await Task.WhenAll(Enumerable.Range(0, 40).Select(_ => store.Queues.EnqueueAsync("purged", default, Homes.LeaseTime * 4).AsTask()));
+        await store.DeleteAsync(KeyRange.Prefix("purged/items/"));
+        await Task.WhenAll(Enumerable.Range(0, 40).Select(_ => store.Queues.EnqueueAsync("purged", default).AsTask()));
+
+        for (int i = 0; i < 40; i++)
+            await (await store.Queues.TakeAsync("purged", NoWait))!.CompleteAsync();
+
+        Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("purged/")));
+    }
+
+    [Fact]
+    public async Task An_item_that_nearly_fills_a_request_is_retried_and_becomes_a_dead_letter()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
+        byte[] value = new byte[new KeyValueStoreOptions().RequestBytesMax - 150];
+        await store.Queues.EnqueueAsync("large", value);
+
+        for (int attempt = 1; attempt <= 2; attempt++)
+            await (await store.Queues.TakeAsync("large", Twice))!.AbandonAsync();
+
+        Assert.Equal(value.Length, (await store.Queues.ListDeadLettersAsync("large").SingleAsync()).Value.Length);
+    }
+
+    [Fact]
+    public async Task A_negative_delay_and_a_limit_of_no_attempts_are_refused()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
+
+        await Assert.ThrowsAsync<InvalidRequestException>(() => store.Queues.EnqueueAsync("refused", default, Timeout.InfiniteTimeSpan).AsTask());
+        await Assert.ThrowsAsync<InvalidRequestException>(() => store.Queues.TakeAsync("refused", new TakeOptions { AttemptsMax = 0 }).AsTask());
+        Assert.False(await store.Queues.DeleteDeadLetterAsync("refused", "7"));
+    }
+}
