@@ -5,8 +5,7 @@ namespace RaftKv.Hosting;
 /// <summary>One attempt to complete a due time of an <see cref="IScheduledJob"/>. This class is thread-safe.</summary>
 public sealed class JobRun
 {
-    private readonly List<Transaction> _transactions = [];
-    private bool _hasEnded;
+    private readonly CompletionWrites _writes = new();
 
     internal JobRun(DateTimeOffset dueTime, long fencingToken) => (DueTime, FencingToken) = (dueTime, fencingToken);
 
@@ -26,30 +25,8 @@ public sealed class JobRun
     /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>
     /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
     /// <exception cref="InvalidOperationException">The job has already returned.</exception>
-    public void CommitOnCompletion(Transaction transaction)
-    {
-        ArgumentNullException.ThrowIfNull(transaction);
-        if (transaction.Failure.Count > 0)
-        {
-            throw new ArgumentException(
-                "The transaction has an Else branch, but a false condition fails the run. Wrap it in Operation.Nested.", nameof(transaction));
-        }
-        lock (_transactions)
-        {
-            if (_hasEnded)
-                throw new InvalidOperationException("The run has ended, so nothing more can be committed. Call this before RunAsync returns.");
-            _transactions.Add(transaction);
-        }
-    }
+    public void CommitOnCompletion(Transaction transaction) => _writes.Add(transaction);
 
     /// <summary>Ends the run, and returns everything that it wants to commit as one transaction.</summary>
-    internal Transaction End()
-    {
-        lock (_transactions)
-        {
-            _hasEnded = true;
-            return Transaction.When([.. _transactions.SelectMany(static one => one.Compares)])
-                .Then([.. _transactions.SelectMany(static one => one.Success)]);
-        }
-    }
+    internal Transaction End() => _writes.End();
 }

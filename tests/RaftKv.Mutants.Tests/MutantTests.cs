@@ -1,5 +1,6 @@
 using RaftKv.Etcd.Tests.Simulation;
 using RaftKv.Hosting.Tests.Jobs.Simulation;
+using RaftKv.Hosting.Tests.Queues.Simulation;
 using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
 using RaftKv.Testing;
@@ -49,6 +50,7 @@ public sealed class MutantTests
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
+        : mutant.Name.StartsWith("Queue", StringComparison.Ordinal) ? QueueStory.Run(seed)
         : mutant.Project == "RaftKv.Hosting" ? JobStory.Run(seed)
         : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;
 

@@ -1,0 +1,37 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting;
+
+/// <summary>Collects the transactions that a job or a queue handler commits together with its completion.</summary>
+internal sealed class CompletionWrites
+{
+    private readonly List<Transaction> _transactions = [];
+    private bool _hasEnded;
+
+    public void Add(Transaction transaction)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        if (transaction.Failure.Count > 0)
+        {
+            throw new ArgumentException(
+                "The transaction has an Else branch, but a false condition fails the run. Wrap it in Operation.Nested.", nameof(transaction));
+        }
+        lock (_transactions)
+        {
+            if (_hasEnded)
+                throw new InvalidOperationException("The run has ended, so nothing more can be committed. Call this before your method returns.");
+            _transactions.Add(transaction);
+        }
+    }
+
+    /// <summary>Refuses further transactions, and returns the collected ones as one.</summary>
+    public Transaction End()
+    {
+        lock (_transactions)
+        {
+            _hasEnded = true;
+            return Transaction.When([.. _transactions.SelectMany(static one => one.Compares)])
+                .Then([.. _transactions.SelectMany(static one => one.Success)]);
+        }
+    }
+}

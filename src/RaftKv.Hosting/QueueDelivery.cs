@@ -1,0 +1,42 @@
+using RaftKv.Coordination;
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting;
+
+/// <summary>One attempt of an <see cref="IQueueHandler{T}"/> to process an item. This class is thread-safe.</summary>
+/// <typeparam name="T">The type of the item.</typeparam>
+public sealed class QueueDelivery<T>
+{
+    private readonly QueueItem _item;
+
+    internal QueueDelivery(QueueItem item, T value) => (_item, Value) = (item, value);
+
+    /// <summary>The value that was enqueued.</summary>
+    public T Value { get; }
+
+    /// <inheritdoc cref="QueueItem.Attempt"/>
+    public int Attempt => _item.Attempt;
+
+    /// <summary>The type and message of the exception that ended the previous attempt. Null after a crash, and in the first attempt.</summary>
+    public string? PreviousReason => _item.PreviousReason;
+
+    /// <summary>Whether the item becomes a dead letter if this attempt fails.</summary>
+    public bool IsLastAttempt => _item.IsLastAttempt;
+
+    /// <summary>
+    /// A number that increases with each attempt. Another system can keep out former attempts by rejecting tokens lower than the highest it has seen.
+    /// </summary>
+    public long FencingToken => _item.FencingToken;
+
+    internal CompletionWrites Writes { get; } = new();
+
+    /// <summary>
+    /// Adds a transaction that is committed atomically with the completion, after the handler has returned. Its writes happen exactly once for the
+    /// item. If the handler throws, or this replica has lost the item, nothing is written.
+    /// </summary>
+    /// <param name="transaction">The writes to the queue's store. If one of its conditions is false, the attempt fails.</param>
+    /// <remarks>The transactions of several calls are combined into one, so they must not write the same key.</remarks>
+    /// <exception cref="ArgumentException">The transaction has an <see cref="Transaction.Else"/> branch.</exception>
+    /// <exception cref="InvalidOperationException">The handler has already returned.</exception>
+    public void CommitOnCompletion(Transaction transaction) => Writes.Add(transaction);
+}

@@ -1,0 +1,77 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization.Metadata;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Queues;
+
+namespace RaftKv.Hosting;
+
+/// <summary>Adds queue handlers and queue metrics to a store or a client.</summary>
+public static class QueueExtensions
+{
+    /// <summary>Processes a queue's items with a handler while the application runs. It also calls <see cref="AddQueueMetrics"/>.</summary>
+    /// <typeparam name="T">The type of the items.</typeparam>
+    /// <typeparam name="THandler">The handler.</typeparam>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="type">The JSON type information of the items. An item that cannot be deserialized fails like any other.</param>
+    /// <param name="options">The concurrency and the retries. Default null, for the defaults.</param>
+    /// <remarks>At shutdown, the replica takes no more items, and finishes those in work within the host's shutdown timeout.</remarks>
+    /// <exception cref="ArgumentException">The name is empty, the queue already has a handler, or an option is out of range.</exception>
+    public static RaftKvBuilder AddQueueHandler<T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
+        this RaftKvBuilder builder, string name, JsonTypeInfo<T> type, QueueHandlerOptions? options = null)
+        where THandler : class, IQueueHandler<T>
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        ArgumentNullException.ThrowIfNull(type);
+        QueueHandlerOptions chosen = options ?? new QueueHandlerOptions();
+        if (chosen.FindProblem() is { } problem)
+            throw new ArgumentException($"The handler of the queue '{name}' has an invalid option. {problem}", nameof(options));
+        if (!TryRegister(builder, new Registration(builder.Key, name, IsHandler: true)))
+            throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
+        builder.Services.TryAddScoped<THandler>();
+        builder.Services.AddSingleton<IHostedService>(provider => new QueueService(new QueueWorker<T>(
+            builder.GetAny(provider), name, type, chosen, (delivery, cancel) => HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
+            provider.GetRequiredService<ILogger<QueueService>>()).RunAsync));
+        return builder.AddQueueMetrics(name);
+    }
+
+    /// <summary>Reports a queue's depth, oldest item's age and dead letters in the meter <c>RaftKv.Queues</c>, and lists it in the console.</summary>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">The queue's name. A second call with the same name does nothing.</param>
+    /// <exception cref="ArgumentException">The name is empty.</exception>
+    public static RaftKvBuilder AddQueueMetrics(this RaftKvBuilder builder, string name)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        if (TryRegister(builder, new Registration(builder.Key, name, IsHandler: false)))
+        {
+            builder.Services.AddLogging().AddSingleton<IHostedService>(provider => new QueueMetrics(
+                builder.GetAny(provider), builder.Key, name, provider.GetService<TimeProvider>() ?? TimeProvider.System,
+                provider.GetRequiredService<ILogger<QueueService>>()));
+        }
+        return builder;
+    }
+
+    private static bool TryRegister(RaftKvBuilder builder, Registration registration)
+    {
+        if (builder.Services.Any(service => service.ServiceType == typeof(Registration) && registration.Equals(service.ImplementationInstance)))
+            return false;
+        builder.Services.AddSingleton(registration);
+        return true;
+    }
+
+    private static async Task HandleInScopeAsync<T, THandler>(
+        IServiceProvider provider, QueueDelivery<T> delivery, CancellationToken cancellationToken)
+        where THandler : IQueueHandler<T>
+    {
+        AsyncServiceScope scope = provider.CreateAsyncScope();
+        await using (scope.ConfigureAwait(false))
+            await scope.ServiceProvider.GetRequiredService<THandler>().HandleAsync(delivery, cancellationToken).ConfigureAwait(false);
+    }
+
+    private sealed record Registration(string? StoreKey, string Name, bool IsHandler);
+}

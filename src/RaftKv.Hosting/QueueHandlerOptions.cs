@@ -1,0 +1,42 @@
+using RaftKv.Coordination;
+
+namespace RaftKv.Hosting;
+
+/// <summary>Options for an <see cref="IQueueHandler{T}"/>.</summary>
+public sealed class QueueHandlerOptions
+{
+    /// <summary>The maximum number of items that one replica processes at a time.</summary>
+    /// <value>Default 4; 1 to 10,000.</value>
+    public int ConcurrencyMax { get; init; } = 4;
+
+    /// <inheritdoc cref="TakeOptions.AttemptsMax"/>
+    public int? AttemptsMax { get; init; }
+
+    /// <summary>The delay after an item's first failed attempt. It doubles with each further attempt, up to <see cref="RetryDelayMax"/>.</summary>
+    /// <value>Default 1 s. Zero retries without a delay.</value>
+    public TimeSpan RetryDelay { get; init; } = TimeSpan.FromSeconds(1);
+
+    /// <summary>The longest delay between two attempts.</summary>
+    /// <value>Default 5 minutes; at least <see cref="RetryDelay"/>, and at most a year.</value>
+    public TimeSpan RetryDelayMax { get; init; } = TimeSpan.FromMinutes(5);
+
+    /// <summary>How long an item stays with a replica that has crashed or is unreachable. It does not limit a handler's time.</summary>
+    /// <value>Default 10 s; 100 ms to one day.</value>
+    public TimeSpan TimeToLive { get; init; } = HoldOptions.Default.TimeToLive;
+
+    internal TakeOptions ForTaking() => new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan };
+
+    internal TimeSpan DelayAfter(int attempt) =>
+        TimeSpan.FromTicks((long)Math.Min(RetryDelay.Ticks * Math.Pow(2, Math.Min(attempt - 1, 62)), RetryDelayMax.Ticks));
+
+    /// <summary>Describes the first option that is out of range, or returns null.</summary>
+    internal string? FindProblem() =>
+        ConcurrencyMax is < 1 or > 10_000 ? $"ConcurrencyMax is {ConcurrencyMax}, but must be between 1 and 10,000."
+        : AttemptsMax < 1 ? $"AttemptsMax is {AttemptsMax}, but must be 1 or more, or null for no limit."
+        : RetryDelay < TimeSpan.Zero ? $"RetryDelay is {RetryDelay}, but must not be negative."
+        : RetryDelayMax < RetryDelay || RetryDelayMax > TimeSpan.FromDays(366)
+            ? $"RetryDelayMax is {RetryDelayMax}, but must be between RetryDelay ({RetryDelay}) and a year."
+        : TimeToLive < TimeSpan.FromMilliseconds(100) || TimeToLive > TimeSpan.FromDays(1)
+            ? $"TimeToLive is {TimeToLive}, but must be between 100 ms and one day."
+        : null;
+}

@@ -1,0 +1,63 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
+using RaftKv.Transactions;
+
+namespace RaftKv.Hosting.Queues;
+
+/// <summary>Polls a queue's status for the meter <c>RaftKv.Queues</c>, and stores the queue's name for the console.</summary>
+internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string name, TimeProvider time, ILogger logger) : BackgroundService
+{
+    /// <summary>A queue's name is any key prefix, so the console can find a queue only by an empty key here.</summary>
+    public const string NameRoot = "raftkv/queues/";
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
+
+    private QueueStatus? _status;
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using Meter meter = new("RaftKv.Queues");
+        meter.CreateObservableGauge("raftkv.queue.depth", () => Observe(static status => status.Depth), "{item}");
+        meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");
+        meter.CreateObservableGauge("raftkv.queue.oldest.age", () => Observe(static status => status.OldestAge?.TotalSeconds), "s");
+        meter.CreateObservableGauge("raftkv.queue.dead_letters", () => Observe(static status => status.DeadLetters), "{item}");
+        string? problem = null;
+        for (bool isListed = false; !stoppingToken.IsCancellationRequested;)
+        {
+            QueueStatus? status = null;
+            try
+            {
+                status = await store.Queues.GetStatusAsync(name, stoppingToken).ConfigureAwait(false);
+                if (!isListed)
+                    await ListAsync(stoppingToken).ConfigureAwait(false);
+                (isListed, problem) = (true, null);
+            }
+            catch (OperationCanceledException) when (stoppingToken.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception failure)
+            {
+                if (failure.Message != problem)
+                    QueueLog.NotMeasured(logger, name, failure.Message);
+                problem = failure.Message;
+            }
+            Volatile.Write(ref _status, status);
+            await Task.Delay(Interval, time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task ListAsync(CancellationToken cancellationToken)
+    {
+        Transaction add = Transaction.When(Compare.Version(NameRoot + name).Equal(0)).Then(Operation.Put(NameRoot + name, ""));
+        await store.TryCommitAsync(add, cancellationToken).ConfigureAwait(false);
+    }
+
+    // While the status cannot be read, nothing is reported, because an old value would look healthy.
+    private IEnumerable<Measurement<double>> Observe(Func<QueueStatus, double?> read) =>
+        Volatile.Read(ref _status) is { } status && read(status) is { } value
+            ? [new Measurement<double>(value, new("raftkv.queue", name), new("raftkv.store", storeKey ?? ""))]
+            : [];
+}

@@ -1,0 +1,23 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Hosting;
+using RaftKv.Hosting.Running;
+
+namespace RaftKv.Hosting.Queues;
+
+/// <summary>Runs a queue's worker while the application runs, and drains it at shutdown.</summary>
+/// <param name="run">The worker. Its first token stops the taking of items, and its second gives up the items in work.</param>
+[SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
+internal sealed class QueueService(Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
+{
+    private readonly CancellationTokenSource _aborting = new();
+
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        // This returns when the worker has drained, or when the shutdown timeout has passed.
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        await _aborting.CancelAsync().ConfigureAwait(false);
+        await Resignation.WaitAsync(this).ConfigureAwait(false);
+    }
+
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) => run(stoppingToken, _aborting.Token);
+}
