@@ -1,10 +1,10 @@
 using System.Globalization;
+using System.Text.Json;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Transactions;
-using RaftKv.Watch;
 
 namespace RaftKv.Samples.Orders;
 
@@ -17,6 +17,7 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
 
     private static readonly string[] Items = ["coffee", "tea"];
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(10);
 
     /// <summary>
     /// The job has a new holder this long after the old one died, and an election later if that one led the cluster too. An election costs the turn,
@@ -49,34 +50,36 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
             await leadership.TransactAsync(
                 Transaction.When(Compare.Version(Shop.ShelfOf(item)).Equal(0)).Then(Operation.Put(Shop.ShelfOf(item), "10000")), stoppingToken);
         }
-        RangeResult waiting = await Store.RangeAsync(KeyRange.Prefix(Shop.New), cancellationToken: stoppingToken);
-        foreach (KeyValue order in waiting.Items)
-            await InvoiceAsync(leadership, order.KeyText[Shop.New.Length..], stoppingToken);
-
-        WatchOptions since = new() { FromRevision = waiting.Revision + 1, ExcludeDeletes = true };
-        await foreach (WatchBatch batch in Store.WatchAsync(KeyRange.Prefix(Shop.New), since, stoppingToken))
+        // Invoice numbers have no gaps, so one consumer writes them. Work that can run on all replicas would use AddQueueHandler instead.
+        TakeOptions taking = new() { TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan, AttemptsMax = 20 };
+        while (await Store.Queues.TakeAsync(Shop.Unbilled, taking, stoppingToken) is { } item)
         {
-            foreach (WatchEvent change in batch.Events)
-                await InvoiceAsync(leadership, change.Current!.KeyText[Shop.New.Length..], stoppingToken);
+            await using (item)
+            {
+                try
+                {
+                    await InvoiceAsync(leadership, item, stoppingToken);
+                }
+                catch (JsonException unreadable)
+                {
+                    await item.AbandonAsync(RetryDelay, unreadable.Message, stoppingToken);
+                }
+            }
         }
     }
 
-    private async Task InvoiceAsync(Leadership leadership, string id, CancellationToken stoppingToken)
+    // The invoice is written in the transaction that removes the order from the queue, so no order gets two.
+    private async Task InvoiceAsync(Leadership leadership, QueueItem item, CancellationToken stoppingToken)
     {
-        Order order = (await Store.GetAsync(Shop.Orders + id, cancellationToken: stoppingToken))!.ValueAs(ShopJson.Default.Order)!;
+        Order order = JsonSerializer.Deserialize(item.Value.Span, ShopJson.Default.Order) ?? throw new JsonException("The order is null.");
         long cents = (long)order.Quantity * CentsEach * (100 - settings.CurrentValue.Discount) / 100;
-        // An order is no longer new once it has its invoice, so it gets no second one.
-        while (await Store.GetAsync(Shop.New + id, cancellationToken: stoppingToken) is not null)
-        {
-            KeyValue? last = await Store.GetAsync(LastNumber, cancellationToken: stoppingToken);
-            long number = 1 + long.Parse(last?.ValueText ?? "0", CultureInfo.InvariantCulture);
-            Invoice invoice = new(number, id, cents, leadership.FencingToken);
-            await leadership.TransactAsync(
-                Transaction.When(Compare.Version(Shop.New + id).Greater(0), Compare.ModRevision(LastNumber).Equal(last?.ModRevision ?? 0)).Then(
-                    Operation.Put(Shop.Invoices + id, invoice, ShopJson.Default.Invoice),
-                    Operation.Put(LastNumber, number.ToString(CultureInfo.InvariantCulture)),
-                    Operation.Delete(Shop.New + id)),
-                stoppingToken);
-        }
+        KeyValue? last = await Store.GetAsync(LastNumber, cancellationToken: stoppingToken);
+        long number = 1 + long.Parse(last?.ValueText ?? "0", CultureInfo.InvariantCulture);
+        // If a condition is false, the caller releases the item, and it is delivered again.
+        await item.TryCompleteAsync(
+            Transaction.When(leadership.Guard, Compare.ModRevision(LastNumber).Equal(last?.ModRevision ?? 0)).Then(
+                Operation.Put(Shop.Invoices + order.Id, new Invoice(number, order.Id, cents, leadership.FencingToken), ShopJson.Default.Invoice),
+                Operation.Put(LastNumber, number.ToString(CultureInfo.InvariantCulture))),
+            stoppingToken);
     }
 }

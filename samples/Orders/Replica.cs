@@ -20,7 +20,7 @@ internal static class Replica
         {
             options.LogSegmentBytes = 1024 * 1024;
             options.PeerSource = builder.Configuration[PeersFile.Setting] is { } file ? new PeersFile(file) : null;
-        }).AddLiveConfiguration(builder.Configuration);
+        }).AddLiveConfiguration(builder.Configuration).AddQueueMetrics(Shop.Unbilled);
         builder.Services.AddHealthChecks().AddRaftKv();
         builder.Services.AddHostedService<BackOffice>();
         builder.AddShop();

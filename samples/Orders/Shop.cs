@@ -11,8 +11,8 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
     public const string Orders = "orders/";
     public const string Invoices = "invoices/";
 
-    /// <summary>Orders that the back office has yet to see.</summary>
-    public const string New = "new-orders/";
+    /// <summary>The queue of orders that have no invoice yet.</summary>
+    public const string Unbilled = "unbilled";
 
     private const string Shelf = "stock/";
 
@@ -45,7 +45,7 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
             Transaction.Always(
                 Operation.Put(ShelfOf(request.Item), left.ToString(CultureInfo.InvariantCulture)),
                 Operation.Put(Orders + order.Id, order, ShopJson.Default.Order),
-                Operation.Put(New + order.Id, "")),
+                await store.Queues.PrepareEnqueueAsync(Unbilled, order, ShopJson.Default.Order, cancellationToken: cancellationToken)),
             cancellationToken);
         return order;
     }

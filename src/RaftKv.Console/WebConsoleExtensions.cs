@@ -65,6 +65,7 @@ public static class WebConsoleExtensions
         new LeaseEndpoint(store, gate).Map(console);
         new ObjectEndpoints(store, gate).Map(console);
         new JobEndpoint(store, gate).Map(console);
+        new QueueEndpoints(store, gate).Map(console);
         new OperatorEndpoints(store, gate, time).Map(console);
         return console;
     }

@@ -69,7 +69,7 @@ public sealed class MixedObjectTests
         }
     }
 
-    private static LibraryContext LastRelease()
+    internal static LibraryContext LastRelease()
     {
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
         Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");

@@ -13,6 +13,8 @@ namespace RaftKv.WebConsole.Answers;
 [JsonSerializable(typeof(LeasesAnswer))]
 [JsonSerializable(typeof(ObjectsAnswer))]
 [JsonSerializable(typeof(JobsAnswer))]
+[JsonSerializable(typeof(QueuesAnswer))]
+[JsonSerializable(typeof(DeadLetterOrder))]
 [JsonSerializable(typeof(ErrorAnswer))]
 [JsonSerializable(typeof(DoneAnswer))]
 [JsonSerializable(typeof(KeyChange))]

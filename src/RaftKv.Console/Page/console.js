@@ -3,11 +3,12 @@ import { keyView, keysView } from "./keys.js";
 import { leasesView } from "./leases.js";
 import { membersView } from "./members.js";
 import { objectsView } from "./objects.js";
+import { queuesView } from "./queues.js";
 import { read } from "./calls.js";
 import { leaderOf, stateOf } from "./summary.js";
 
 // Each view builds itself into the main element and may return what takes the newest status and what ends it.
-const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView };
+const views = { members: membersView, keys: keysView, key: keyView, leases: leasesView, objects: objectsView, jobs: jobsView, queues: queuesView };
 
 const period = 1000;
 let view = null;

@@ -1,0 +1,53 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Coordination;
+using RaftKv.Hosting;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.WebConsole.Tests;
+
+/// <summary>The list of queues, and their dead letters.</summary>
+public sealed class QueueTests
+{
+    [Fact]
+    public async Task A_queue_is_listed_and_its_dead_letters_are_requeued_or_deleted_unless_its_keys_are_confidential()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync(
+            static console => console.AllowsWrites = true,
+            add: static store => store.AddQueueMetrics("shop/mails").AddQueueMetrics("secret")
+                .Services.AddSingleton(new ConfidentialPrefix("secret/")));
+        await Until.True(async () => await host.Store.CountAsync(KeyRange.Prefix("raftkv/queues/")) == 2, "both queues are registered");
+        foreach (string value in (string[])["a", "b"])
+        {
+            await host.Store.Queues.EnqueueAsync("shop/mails", KeyRange.Bytes(value));
+            await (await host.Store.Queues.TakeAsync("shop/mails", new TakeOptions { AttemptsMax = 1 }))!.AbandonAsync(reason: "No route.");
+        }
+
+        JsonArray letters = (await host.GetAsync("api/queue?name=shop%2Fmails"))["letters"]!.AsArray();
+        Assert.Equal([("a", "No route."), ("b", "No route.")], letters.Select(one => ((string?)one!["value"]!["text"], (string?)one["reason"])));
+        Assert.Equal(HttpStatusCode.OK, await ChangeAsync("requeue", "shop/mails", 0));
+        Assert.Equal(HttpStatusCode.OK, await ChangeAsync("delete", "shop/mails", 1));
+        Assert.Equal(HttpStatusCode.NotFound, await ChangeAsync("delete", "shop/mails", 0));
+        Assert.Equal(HttpStatusCode.Forbidden, await ChangeAsync("delete", "secret", 0));
+        Assert.Equal(HttpStatusCode.BadRequest, await ChangeAsync("delete", "", 0));
+        HttpRequestException refused = await Assert.ThrowsAsync<HttpRequestException>(() => host.GetAsync("api/queue?name=secret"));
+        Assert.Equal(HttpStatusCode.Forbidden, refused.StatusCode);
+
+        JsonNode queue = Assert.Single((await host.GetAsync("api/queues"))["queues"]!.AsArray())!;
+        Assert.Equal(("shop/mails", 1, 0), ((string?)queue["name"], (int)queue["depth"]!, (int)queue["deadLetters"]!));
+        Assert.True((double)queue["oldestSeconds"]! > 0);
+
+        async Task<HttpStatusCode> ChangeAsync(string action, string name, int letter) =>
+            (await host.PostAsync($"api/queue/{action}", new { queue = name, id = (string?)letters[letter]!["id"] })).Status;
+    }
+
+    [Fact]
+    public async Task A_read_only_console_changes_no_dead_letter()
+    {
+        await using ConsoleHost host = await ConsoleHost.StartAsync();
+
+        foreach (string action in (string[])["requeue", "delete"])
+            Assert.Equal(HttpStatusCode.Forbidden, (await host.PostAsync($"api/queue/{action}", new { queue = "mails", id = "1" })).Status);
+    }
+}
