@@ -308,8 +308,12 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         WatchOptions since = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
         try
         {
-            await foreach (WatchBatch _ in WatchAsync(key, since, enough.Token).ConfigureAwait(false))
-                break;
+            // If the history exists, a value was dropped. The change that replaced it then ends the watch at once.
+            await foreach (WatchBatch batch in WatchAsync(isCompacting || Interval.IsEmpty(range) ? key : range, since, enough.Token)
+                .ConfigureAwait(false))
+            {
+                return isCompacting ? new CompactedException(revision, revision) : CompactedException.Dropped(revision, batch.Revision, key: null);
+            }
         }
         catch (CompactedException compacted)
         {

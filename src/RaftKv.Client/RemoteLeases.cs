@@ -35,7 +35,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
 
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        long seconds = await calls.RunAsync(CallKind.Read, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
+        long seconds = await calls.RunAsync(CallKind.Renewal, attempt => KeepAliveAsync(attempt, id), cancellationToken).ConfigureAwait(false);
         return seconds > 0 ? new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromSeconds(seconds) } : throw NotFound(id);
     }
 
@@ -86,7 +86,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
 
     private static async Task<long> KeepAliveAsync(Attempt attempt, long id)
     {
-        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = attempt.At.Leases.LeaseKeepAlive(attempt.Options);
+        using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call = attempt.At.Renewals.LeaseKeepAlive(attempt.Options);
         try
         {
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = id }).ConfigureAwait(false);

@@ -102,6 +102,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc cref="StoreParts.GivenLeaseTime"/>
     internal TimeProvider? GivenLeaseTime => _parts.GivenLeaseTime;
 
+    internal StoreReader Reader => _reader;
+
     /// <inheritdoc cref="StoreParts.HeldLeases"/>
     internal Func<int, long[]>? HeldLeases { get => _parts.HeldLeases; set => _parts.HeldLeases = value; }
 
@@ -323,8 +325,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public ValueTask<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default) =>
         transaction is null or { IsReadOnly: true }
             ? ReadAsync(transaction!, serializable: false, cancellationToken)
-            : transaction.HasTimeToLive ? _parts.Expiring.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken)
-            : _proposer.RunAsync<TransactionResult>(Operation.Nested(transaction), cancellationToken);
+            : ProposeAsync(Operation.Nested(transaction), cancellationToken);
 
     /// <summary>
     /// Opens a session for a remote client, to use with <see cref="WriteOnceAsync"/> on any member. This is for servers that expose the store.
@@ -348,7 +349,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <exception cref="RaftKvException">This attempt failed, or a later write has reused the slot.</exception>
     [EditorBrowsable(EditorBrowsableState.Advanced)]
     public ValueTask<OperationResult?> WriteOnceAsync(Operation operation, WriteId id, CancellationToken cancellationToken = default) =>
-        _proposer.RunOnceAsync(operation, id, cancellationToken);
+        _reader.RefuseDropped(operation, _proposer.RunOnceAsync(operation, id, cancellationToken));
 
     /// <summary>
     /// Revokes a lease like <see cref="ILeases.RevokeAsync"/>, and returns the revision. This is for servers that expose the store.
@@ -390,7 +391,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
             await FreshenAsync(new ReadOptions { Serializable = true }, cancellationToken).InPlace();
         else
             await _reader.BarrierAsync(cancellationToken).InPlace();
-        StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax));
+        StoreResult result = _reader.Read(snapshot => OperationRunner.Read(snapshot, transaction, answerBytesMax, _reader.Index));
         return result.Status == StoreStatus.AnswerTooLarge ? null : (TransactionResult)StoreProposer.Accept(result).Operation!;
     }
 
@@ -468,8 +469,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait. The declaration may still take effect.</param>
     /// <remarks>
     /// Revisions, leases and transactions work as for any key, and each change leaves its key and about 30 bytes in the history. After a value is
-    /// replaced or deleted, reads at a past revision and lagging watches see it as empty. The declaration takes effect when all members run a release
-    /// that supports it.
+    /// replaced or deleted, a read of it at a past revision throws <see cref="CompactedException"/>, and a lagging watch sees it as empty. The
+    /// declaration takes effect when all members run a release that supports it.
     /// </remarks>
     public async ValueTask DropOldValuesAsync(
         ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix = default, CancellationToken cancellationToken = default) =>
@@ -590,6 +591,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         await foreach (WatchBatch batch in WatchAsync(range, since, cancellationToken).ConfigureAwait(false))
             yield return batch;
     }
+
+    private ValueTask<TransactionResult> ProposeAsync(Operation transaction, CancellationToken cancellationToken) => _reader.RefuseDropped(
+        transaction,
+        transaction.HasTimeToLive
+            ? _parts.Expiring.RunAsync<TransactionResult>(transaction, cancellationToken)
+            : _proposer.RunAsync<TransactionResult>(transaction, cancellationToken));
 
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
         ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)

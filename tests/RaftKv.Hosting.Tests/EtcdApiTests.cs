@@ -66,7 +66,7 @@ public sealed class EtcdApiTests
         await cache.RemoveAsync("session");
         await store.DeleteAsync("cache/own");
 
-        Assert.Equal("", (await store.GetAsync("cache/session", past))!.ValueText);
+        await Assert.ThrowsAsync<CompactedException>(async () => await store.GetAsync("cache/session", past));
         Assert.Equal("kept", (await store.GetAsync("cache/own", past))!.ValueText);
     }
 }

@@ -12,6 +12,9 @@ internal enum CallKind : byte
     /// <summary>Changes nothing.</summary>
     Read,
 
+    /// <summary>Renews a lease. It is retried like a read, but does not wait for a probe, which may be stuck behind other requests.</summary>
+    Renewal,
+
     /// <summary>Changes something, and may be sent again although it may have happened: who sends it knows what the second answer means.</summary>
     Repeatable,
 

@@ -59,7 +59,7 @@ internal sealed class CallRunner(
             {
                 if (stopping.IsCancellationRequested)
                     throw Stopped(mayHaveHappened, null);
-                if (!at.IsReached)
+                if (!at.IsReached && kind != CallKind.Renewal)
                     await at.ReachAsync(only is null ? connections.Patience : timeout, ending.Token).ConfigureAwait(false);
                 if (login.IsDue)
                     headers = await login.GetAsync(at, ending.Token).ConfigureAwait(false);

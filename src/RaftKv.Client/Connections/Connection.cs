@@ -18,6 +18,7 @@ internal sealed class Connection : IDisposable
 
     private readonly ILogger _log;
     private readonly IChannel _channel;
+    private readonly IChannel _renewalChannel;
     private readonly TimeProvider _time;
     private readonly TimeSpan _probeTime;
     private readonly Lock _lock = new();
@@ -35,6 +36,8 @@ internal sealed class Connection : IDisposable
         _time = time;
         _probeTime = options.RequestTimeout;
         _channel = channels(address, Doubt);
+        _renewalChannel = channels(address, Doubt);
+        Renewals = new Lease.LeaseClient(_renewalChannel.Invoker);
         CallInvoker invoker = _channel.Invoker;
         Keys = new KV.KVClient(invoker);
         Writes = new Writes.WritesClient(invoker);
@@ -53,6 +56,9 @@ internal sealed class Connection : IDisposable
     public Writes.WritesClient Writes { get; }
 
     public Lease.LeaseClient Leases { get; }
+
+    /// <summary>Renews leases over a connection of its own, opened on first use, so that a renewal never waits behind other requests.</summary>
+    public Lease.LeaseClient Renewals { get; }
 
     public Etcd.Wire.Watch.WatchClient Watches { get; }
 
@@ -115,6 +121,7 @@ internal sealed class Connection : IDisposable
     {
         _isDisposed = true;
         _channel.Dispose();
+        _renewalChannel.Dispose();
     }
 
     private static HttpRequestException NoAnswer() => new(HttpRequestError.ConnectionError, "There was no response in time.");

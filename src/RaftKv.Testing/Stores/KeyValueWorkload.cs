@@ -368,6 +368,9 @@ public sealed class KeyValueWorkload : Workload
             SimulationException => null,
             _ when !trust.IsGiven => !call.IsReadOnly,
             RaftKvException known => known.Outcome != WriteOutcome.NotApplied && !call.IsReadOnly,
+            CompactedException { DroppedKey: { } key } dropped when dropped.RequestedRevision == call.AtRevision
+                && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
+                    || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
             CompactedException compacted when compacted.RequestedRevision == call.AtRevision
                 && call.AtRevision < (Layers.HasFlag(Layers.BoundedHistory) ? compacted.CompactedRevision : _compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,

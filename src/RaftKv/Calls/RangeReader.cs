@@ -96,9 +96,17 @@ public sealed class RangeReader : IDisposable
     }
 
     private Storage.Mvcc.RangeResult Find(RangeQuery query) => _reader.Use(store => store == _store
-        ? _view.Range(query)
+        ? RefuseDropped(_view.Range(query))
         : throw new RaftKvException("The store was replaced by another member's while the range was read.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         });
+
+    // Skim reads no values, but it reports their lengths.
+    private Storage.Mvcc.RangeResult RefuseDropped(Storage.Mvcc.RangeResult found)
+    {
+        if (!_options.KeysOnly)
+            DroppedValues.Require(_view, _options.Revision, found.Items);
+        return found;
+    }
 }

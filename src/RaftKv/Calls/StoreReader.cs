@@ -1,9 +1,11 @@
+using System.Runtime.CompilerServices;
 using RaftKv.Images;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Transactions;
 
 namespace RaftKv.Calls;
 
@@ -15,6 +17,12 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 {
     // A page of large values ends early.
     private const long PageBytesMax = 1024 * 1024;
+
+    // A state transfer replaces the store, and the index must not outlive it.
+    private readonly ConditionalWeakTable<MvccStore, CreationIndex> _indexes = [];
+
+    /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>
+    public CreationIndex Index => _indexes.GetOrCreateValue(machine.Store);
 
     public long RecordGeneration => machine.RecordGeneration;
 
@@ -99,6 +107,30 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     public long Count(KeyRange keys, long revision) => Range(Queries.Count(keys, revision)).Count;
 
+    /// <summary>Waits for a write, and checks that its response contains no dropped value.</summary>
+    /// <remarks>The state machine cannot reject such a write, because members of earlier releases would apply it.</remarks>
+    public ValueTask<T> RefuseDropped<T>(Operation operation, ValueTask<T> running)
+        where T : OperationResult? => operation.ReadsPast ? RefuseDroppedAsync(operation, running) : running;
+
+    private async ValueTask<T> RefuseDroppedAsync<T>(Operation operation, ValueTask<T> running)
+        where T : OperationResult?
+    {
+        T result = await running.InPlace();
+        try
+        {
+            if (result is null || Read(snapshot => DroppedValues.Find(snapshot, operation, result)) is not { } dropped)
+                return result;
+            throw dropped;
+        }
+        catch (Exception failed) when (failed is CompactedException or RaftKvException && DroppedValues.HasChanged(result!))
+        {
+            throw new RaftKvException($"The write has happened, but its response is lost. {failed.Message}", WriteOutcome.Applied, inner: failed)
+            {
+                Error = RaftKvError.AnswerTooLarge,
+            };
+        }
+    }
+
     public uint Hash(long revision, long memoryBytesMax) => Read(snapshot =>
     {
         RevisionStatus status = snapshot.TryHash(revision, TransientRecords.Read(snapshot), memoryBytesMax, out uint hash);
@@ -108,7 +140,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 
     private RangeResult Range(RangeQuery query) => Read(snapshot =>
     {
-        Storage.Mvcc.RangeResult found = snapshot.Range(query);
+        Storage.Mvcc.RangeResult found = new SnapshotView(snapshot, query.Target == RangeTarget.CreateRevision ? Index : null).Range(query);
         Require(found.Status, query.Revision, snapshot);
         return Queries.Result(found, snapshot.Revision);
     });

@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -42,7 +40,7 @@ public sealed class Barriers
             }
             catch (OperationCanceledException) when (either.IsCancellationRequested)
             {
-                // If the place was lost, because the process stood still, another one is taken.
+                // The lease was lost, for example during a process pause, so the caller arrives again.
                 cancellationToken.ThrowIfCancellationRequested();
             }
             finally
@@ -52,36 +50,45 @@ public sealed class Barriers
         }
     }
 
-    // The key of the name itself holds the revision at which the last of those came who have gone on.
+    // Returns false if the caller's key was deleted before the barrier opened.
     private async ValueTask<bool> HasMetAsync(
         string name, WaitingLine line, Place place, int participants, Patience patience, CancellationToken cancellationToken)
     {
-        KeyRange mark = KeyRange.Single(name);
-        Transaction look = Transaction.Always(
-            Operation.Range(mark), Operation.Range(line.Keys, new RangeOptions { SortBy = SortBy.CreateRevision, KeysOnly = true }));
-        while (true)
+        Transaction read = Transaction.When(place.Guard, place.LeaseGuard);
+        RangeOptions count = new() { CountOnly = true };
+        Operation[] reads = [Operation.Get(name), Operation.Range(BarrierMarker.FallbackKey(name)), Operation.Range(line.Keys, count)];
+        for (bool isLate = false; ;)
         {
-            TransactionResult seen = await _store.TransactAsync(look, cancellationToken).InPlace();
-            KeyValue? last = ((RangeResult)seen.Results[0]).Items is [var found] ? found : null;
-            long gone = last is null ? 0 : long.Parse(last.ValueText, CultureInfo.InvariantCulture);
-            if (place.Revision <= gone)
+            TransactionResult seen = await _store.TransactAsync(read.Then(reads).Else(reads), cancellationToken).InPlace();
+            (KeyValue? primary, KeyValue? fallback) = (Single(seen.Results[0]), Single(seen.Results[1]));
+            BarrierMarker marker = new(name, primary, fallback);
+            if (place.Revision <= marker.Passed)
                 return true;
-            List<KeyValue> present = await line.ContendersAsync((RangeResult)seen.Results[1], cancellationToken).InPlace();
-            present.RemoveAll(pair => pair.CreateRevision <= gone);
-            if (!present.Exists(pair => pair.CreateRevision == place.Revision))
+            if (!seen.Succeeded)
                 return false;
-            if (present.Count >= participants)
-            {
-                // Of several who see that all are there, one says so.
-                byte[] next = Encoding.UTF8.GetBytes(present[participants - 1].CreateRevision.ToString(CultureInfo.InvariantCulture));
-                await _store.TryCommitAsync(
-                    Transaction.When(Compare.ModRevision(mark).Equal(last?.ModRevision ?? 0)).Then(Operation.Put(mark.Start, next)),
-                    cancellationToken).InPlace();
+            // Only the last arrivals list the participants. The count is an upper bound, because it includes other keys under the name.
+            if (((RangeResult)seen.Results[2]).Count - (fallback is null ? 0 : 1) >= participants
+                && await TryOpenAsync(line, marker, participants, cancellationToken).InPlace())
                 continue;
-            }
-            if (patience.IsOver)
+            if (isLate)
                 throw HoldRules.TooLate($"Too few participants reached the barrier '{name}'", patience.Timeout, isOwn: false);
-            await patience.UntilChangedAsync(_store, mark, seen.Revision, onlyDeletes: false, cancellationToken).InPlace();
+            // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
+            isLate = patience.IsOver;
+            await patience.UntilAsync(cancel => Changes.NextOfAnyAsync(_store, marker.Keys, seen.Revision, cancel), cancellationToken).InPlace();
         }
     }
+
+    // Lets all complete groups of participants pass. Returns false if no group is complete.
+    private async ValueTask<bool> TryOpenAsync(WaitingLine line, BarrierMarker marker, int participants, CancellationToken cancellationToken)
+    {
+        RangeOptions waiting = new() { SortBy = SortBy.CreateRevision, KeysOnly = true, CreateRevisionMin = marker.Passed + 1 };
+        RangeResult found = await _store.RangeAsync(line.Keys, waiting, cancellationToken).InPlace();
+        List<KeyValue> present = await line.ContendersAsync(found, cancellationToken).InPlace();
+        int passing = present.Count / participants * participants;
+        if (passing > 0)
+            await marker.AdvanceAsync(_store, line, present[passing - 1].CreateRevision, cancellationToken).InPlace();
+        return passing > 0;
+    }
+
+    private static KeyValue? Single(OperationResult read) => ((RangeResult)read).Items is [var pair] ? pair : null;
 }

@@ -14,7 +14,8 @@ internal sealed class Coordinator
         LeasePool leases = new(store, time, Surroundings.GivenLeaseTimeOf(store));
         _leases = leases;
         Neighbours neighbours = new();
-        Locks = new Locks(leases, time, Line);
+        Admission admission = new(store);
+        Locks = new Locks(time, Line);
         Semaphores = new Semaphores(time, Line);
         Elections = new Elections(store, time, Line);
         Barriers = new Barriers(store, time, Line);
@@ -23,7 +24,7 @@ internal sealed class Coordinator
         Services = new Services(store, time, Line);
         Transactions = new OptimisticRunner(store, time);
 
-        WaitingLine Line(string name) => new(store, leases, neighbours, name);
+        WaitingLine Line(string name) => new(store, leases, neighbours, admission, name);
     }
 
     public Locks Locks { get; }

@@ -7,7 +7,7 @@ namespace RaftKv;
 /// <summary>Optimistic transactions over any <see cref="IKeyValueStore"/>: a function reads and writes keys, and runs again on a conflict.</summary>
 public static class OptimisticExtensions
 {
-    /// <summary>Runs a function as a serializable transaction. If a key that it read changes before the commit, the function runs again.</summary>
+    /// <summary>Runs a function as a serializable transaction. If a key or range that it read changes before the commit, it runs again.</summary>
     /// <param name="store">The store.</param>
     /// <param name="function">
     /// Reads and writes through the transaction. It must have no other side effects, because it may run again, on a thread pool thread. If it throws,
@@ -19,7 +19,9 @@ public static class OptimisticExtensions
     /// The call failed, or conflicts continued for one minute (<see cref="RaftKvError.Timeout"/>). <see cref="RaftKvException.Outcome"/> reports
     /// whether the writes were applied. A commit with an unknown outcome is not retried.
     /// </exception>
-    /// <exception cref="InvalidRequestException">The function reads or writes more keys than a transaction allows (128 by default).</exception>
+    /// <exception cref="InvalidRequestException">
+    /// The function reads or writes more keys than a transaction allows (by default 128, and about 4,000 in ranges).
+    /// </exception>
     public static ValueTask<T> TransactAsync<T>(
         this IKeyValueStore store, Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken = default)
     {

@@ -1,6 +1,9 @@
 namespace RaftKv;
 
-/// <summary>The requested revision was compacted. Nothing was changed. Read the current state, and continue from its revision.</summary>
+/// <summary>
+/// The requested revision was compacted, or a requested value was dropped from it. Nothing was changed. Read the current state, and continue from its
+/// revision.
+/// </summary>
 public sealed class CompactedException(long requestedRevision, long compactedRevision)
     : Exception($"Revision {requestedRevision} has been compacted: history is kept from revision {compactedRevision} on.")
 {
@@ -14,6 +17,18 @@ public sealed class CompactedException(long requestedRevision, long compactedRev
 
     /// <summary>The oldest revision that can still be read.</summary>
     public long CompactedRevision => compactedRevision;
+
+    /// <summary>The key whose old value was dropped, or null if that is not known to be the reason.</summary>
+    internal string? DroppedKey { get; private init; }
+
+    /// <summary>For a read of a value that the history does not keep. The key is null if the server has not reported it.</summary>
+    internal static CompactedException Dropped(long revision, long readableRevision, string? key) => new(revision, readableRevision)
+    {
+        DroppedKey = key,
+        Reason = (key is null
+            ? $"Revision {revision} has been compacted, or a value in the range was dropped from it"
+            : $"The value of '{key}' at revision {revision} was dropped from the history") + " (DropOldValuesAsync). Read the current revision.",
+    };
 
     /// <summary>For a watch that cannot be given a revision. What its consumer does about a compaction helps here too.</summary>
     internal static CompactedException TooLarge(long revision, long bytesMax) => new(revision, revision + 1)

@@ -18,6 +18,11 @@ public abstract class Operation
     /// <summary>Whether it has a put with a time to live, in whichever branch.</summary>
     internal bool HasTimeToLive => this is PutOperation { TimeToLive: not null } or TransactionOperation { Transaction.HasTimeToLive: true };
 
+    /// <summary>Whether the response can contain values of a past revision.</summary>
+    internal bool ReadsPast =>
+        this is RangeOperation { Revision: > 0, Options: { KeysOnly: false, CountOnly: false } }
+            or TransactionOperation { Transaction.ReadsPast: true };
+
     /// <summary>Stores a value under a key.</summary>
     public static Operation Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null) =>
         new PutOperation(key, value, options ?? PutOptions.Default);

@@ -21,6 +21,7 @@ public sealed class Transaction
         // Known from the start, so that asking never descends into a nest that is too deep for the stack.
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
         HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
+        ReadsPast = success.Any(IsPastRead) || failure.Any(IsPastRead);
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
@@ -36,6 +37,9 @@ public sealed class Transaction
     public bool IsReadOnly { get; }
 
     internal bool HasTimeToLive { get; }
+
+    /// <inheritdoc cref="Operation.ReadsPast"/>
+    internal bool ReadsPast { get; }
 
     /// <summary>Begins a transaction with conditions that must all be true.</summary>
     public static Transaction When(params IReadOnlyList<Compare> compares)
@@ -62,6 +66,8 @@ public sealed class Transaction
     }
 
     private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
+
+    private static bool IsPastRead(Operation? operation) => operation is { ReadsPast: true };
 
     private static bool IsRead(Operation operation) => operation switch
     {

@@ -8,6 +8,11 @@ namespace RaftKv.Tests.Coordination;
 /// <summary>A store behind which another one does the work: shows what is asked of it, and lets a test hold calls up or have them fail.</summary>
 internal sealed class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
 {
+    private long _keysReturned;
+
+    /// <summary>How many keys the responses to range reads and transactions have contained.</summary>
+    public long KeysReturned => Interlocked.Read(ref _keysReturned);
+
     /// <summary>The names of all calls that have begun, without "Async".</summary>
     public ConcurrentQueue<string> Calls { get; } = new();
 
@@ -88,11 +93,19 @@ internal sealed class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
     private static KeyValue WithoutLease(KeyValue pair) =>
         new() { Key = pair.Key, Value = default, CreateRevision = pair.CreateRevision, ModRevision = pair.ModRevision, Version = pair.Version };
 
+    private static int CountKeys(object? response) => response switch
+    {
+        RangeResult range => range.Items.Count,
+        TransactionResult transaction => transaction.Results.Sum(CountKeys),
+        _ => 0,
+    };
+
     private async ValueTask<T> AskAsync<T>(string call, Func<ValueTask<T>> ask)
     {
         Calls.Enqueue(call);
         await Before(call);
         T answer = await ask();
+        Interlocked.Add(ref _keysReturned, CountKeys(answer));
         await After(call);
         return answer;
     }

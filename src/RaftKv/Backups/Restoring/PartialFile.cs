@@ -67,7 +67,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
             throw Unknown("users or other records changed, and the file does not say at which revision");
         _rules.AddRange(TransientRecords.Read(batch));
         batch.BeginCommand();
-        foreach (byte[] key in _suspects.Keys.Select(Convert.FromHexString).Where(IsLost))
+        foreach (byte[] key in _suspects.Keys.Select(Convert.FromHexString).Where(key => DroppedValues.MayBeDropped(_rules, key)))
         {
             if (key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeys.Root)))
                 throw Unknown($"'{Encoding.UTF8.GetString(key)}' was written by a member without the setting Backup, and its value is lost");
@@ -82,10 +82,6 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
     private static int CountRecords(MvccWriteTransaction batch) =>
         StoreTables.Pages((prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count), BlobNames.Record([]), StoreTables.PageRecords)
             .Sum(static page => page.Count(static blob => IsOfApplication(BlobNames.RecordOf(blob.Name.Span))));
-
-    // An object's counter is always empty: only its version matters.
-    private bool IsLost(byte[] key) => _rules.Exists(rule => key.AsSpan().StartsWith(rule.KeyPrefix.Span))
-        && !(key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeys.Root)) && key.AsSpan().EndsWith("/n"u8));
 
     private void Compare(MvccWriteTransaction batch, in BackupEntry record)
     {

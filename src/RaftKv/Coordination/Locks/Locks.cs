@@ -2,17 +2,16 @@ namespace RaftKv.Coordination;
 
 /// <summary>Distributed locks. A lock excludes other processes that use the same cluster, and other tasks in this process.</summary>
 /// <remarks>
-/// Waiters acquire a lock in arrival order. The keys are stored under <c>name/</c>, as in etcd's <c>concurrency</c> package. If the cluster is
-/// unavailable, a call throws <see cref="RaftKvException"/> and the caller does not hold the lock. Any entry that the call left in the wait queue
-/// expires after its time to live.
+/// Waiters acquire a lock in arrival order. Up to 32 waiters per process have a key in the store. Further ones wait in memory, where callers of other
+/// processes can overtake them. The keys are stored under <c>name/</c>, as in etcd's <c>concurrency</c> package. If the cluster is unavailable, a
+/// call throws <see cref="RaftKvException"/> and the caller does not hold the lock. Any key that the call left behind expires after its time to live.
 /// </remarks>
 public sealed class Locks
 {
-    private readonly LeasePool _leases;
     private readonly TimeProvider _time;
     private readonly Func<string, WaitingLine> _line;
 
-    internal Locks(LeasePool leases, TimeProvider time, Func<string, WaitingLine> line) => (_leases, _time, _line) = (leases, time, line);
+    internal Locks(TimeProvider time, Func<string, WaitingLine> line) => (_time, _line) = (time, line);
 
     /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
@@ -26,9 +25,9 @@ public sealed class Locks
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions how = Check(name, options);
-        (Place? place, KeyValue? before) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
+        (Place? place, bool isOwn) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
         return place is null
-            ? throw HoldRules.TooLate($"The lock '{name}' was not free", how.WaitTimeout, isOwn: before is not null && _leases.Holds(before.Lease))
+            ? throw HoldRules.TooLate($"The lock '{name}' was not free", how.WaitTimeout, isOwn)
             : new LockHandle(place, name, how.Shared);
     }
 
@@ -62,7 +61,7 @@ public sealed class Locks
         return place is null ? null : new LockHandle(place, name, how.Shared);
     }
 
-    private ValueTask<(Place? Place, KeyValue? Before)> WaitAsync(
+    private ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
         string name, LockOptions how, TimeSpan timeout, CancellationToken cancellationToken) =>
         _line(name).WaitAsync(Rule(how), Rule(how).Value, how.TimeToLive, new Patience(_time, timeout), cancellationToken);
 

@@ -7,7 +7,7 @@ namespace RaftKv.Coordination;
 
 /// <summary>
 /// One attempt of an optimistic transaction. Reads see the store at one revision, plus the transaction's own writes. Writes are buffered until your
-/// function returns. They are then committed atomically, provided that no key that was read has changed.
+/// function returns. They are then committed atomically, provided that no key or range that was read has changed.
 /// </summary>
 public sealed class OptimisticTransaction
 {
@@ -16,6 +16,7 @@ public sealed class OptimisticTransaction
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, KeyValue?> _reads = new(StringComparer.Ordinal);
     private readonly SortedDictionary<string, (byte[]? Value, PutOptions? Options)> _writes = new(StringComparer.Ordinal);
+    private readonly RangeReads _ranges = new();
 
     // Keys that were read after this attempt had written them.
     private readonly HashSet<string> _readBack = [];
@@ -33,7 +34,7 @@ public sealed class OptimisticTransaction
 
     internal bool IsReadOnly => _writes.Count == 0;
 
-    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys)];
+    internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_ranges.Names)];
 
     /// <summary>Reads a value as text. Returns null if the key does not exist.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
@@ -50,6 +51,20 @@ public sealed class OptimisticTransaction
         // Not in place: converters are the caller's code.
         return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValues.Read(pair, type) : default;
     }
+
+    /// <summary>Reads a range in key order. Any insert, change or deletion in the range before the commit makes the function run again.</summary>
+    /// <param name="range">The keys.</param>
+    /// <remarks>
+    /// The result includes this transaction's writes, whose revisions and versions are 0. With the default limits, a transaction that writes can read
+    /// about 4,000 keys in ranges.
+    /// </remarks>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public async ValueTask<IReadOnlyList<KeyValue>> RangeAsync(KeyRange range) => await ReadRangeAsync(range, keysOnly: false).InPlace();
+
+    /// <summary>Counts the keys in a range, without reading their values. Conflicts and limits are those of <see cref="RangeAsync"/>.</summary>
+    /// <param name="range">The keys.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public async ValueTask<long> CountAsync(KeyRange range) => (await ReadRangeAsync(range, keysOnly: true).InPlace()).Count;
 
     /// <summary>Stores a value as text, when the transaction commits.</summary>
     /// <param name="key">The key.</param>
@@ -73,26 +88,18 @@ public sealed class OptimisticTransaction
     internal async ValueTask<KeyValue?> ReadAsync(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
-        TaskCompletionSource<long>? first = null;
-        Task<long> revision;
         lock (_lock)
         {
             RequireOpen();
             if (_writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written))
             {
                 _readBack.Add(key);
-                return written.Value is null
-                    ? null
-                    : new KeyValue { Key = KeyRange.Bytes(key), Value = written.Value, CreateRevision = 0, ModRevision = 0, Version = 0 };
+                return written.Value is null ? null : Uncommitted(key, written.Value);
             }
             if (_reads.TryGetValue(key, out KeyValue? known) || _known.TryGetValue(key, out known))
                 return _reads[key] = known;
-            // The first read decides the revision; others that are under way beside it wait for that.
-            if (_revision is null)
-                _revision = (first = new TaskCompletionSource<long>()).Task;
-            revision = _revision;
         }
-        KeyValue? pair = first is null ? await ReadAtAsync(key, revision).InPlace() : await ReadFirstAsync(key, first).InPlace();
+        KeyValue? pair = Single(await ReadSnapshotAsync(KeyRange.Single(key), keysOnly: false).InPlace());
         lock (_lock)
         {
             RequireOpen();
@@ -107,8 +114,8 @@ public sealed class OptimisticTransaction
             _isOver = true;
     }
 
-    /// <summary>Writes, unless something that was read has changed.</summary>
-    /// <returns>Null if it did. Else an attempt that has those keys as they were at the conflict.</returns>
+    /// <summary>Commits the writes, unless something that was read has changed.</summary>
+    /// <returns>Null after a commit. After a conflict, the next attempt, which may already know the keys' new values.</returns>
     internal async ValueTask<OptimisticTransaction?> CommitAsync()
     {
         Transaction commit = Transaction.When([.. _reads.Select(read => Compare.ModRevision(read.Key).Equal(read.Value?.ModRevision ?? 0))])
@@ -116,21 +123,63 @@ public sealed class OptimisticTransaction
                 ? Operation.Put(KeyRange.Bytes(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
-        if (await _store.TryCommitAsync(commit, _cancellationToken).InPlace() is not { Succeeded: false } result)
-            return null;
-        OptimisticTransaction next = new(_store, _cancellationToken) { _revision = Task.FromResult(result.Revision) };
-        foreach ((string key, OperationResult found) in _reads.Keys.Zip(result.Results))
-            next._known[key] = Single((RangeResult)found);
-        return next;
+        try
+        {
+            if (await _store.TryCommitAsync(_ranges.Guard(commit), _cancellationToken).InPlace() is not { Succeeded: false } result)
+                return null;
+            OptimisticTransaction next = new(_store, _cancellationToken) { _revision = Task.FromResult(result.Revision) };
+            foreach ((string key, OperationResult found) in _reads.Keys.Zip(result.Results))
+                next._known[key] = Single((RangeResult)found);
+            return next;
+        }
+        catch (FutureRevisionException)
+        {
+            // A key was deleted from a range: see RangeReads.
+            return new OptimisticTransaction(_store, _cancellationToken);
+        }
     }
 
-    private async ValueTask<KeyValue?> ReadFirstAsync(string key, TaskCompletionSource<long> revision)
+    private async ValueTask<List<KeyValue>> ReadRangeAsync(KeyRange range, bool keysOnly)
+    {
+        ArgumentNullException.ThrowIfNull(range);
+        RangeResult found = await ReadSnapshotAsync(range, keysOnly).InPlace();
+        long revision = await _revision!.InPlace();
+        lock (_lock)
+        {
+            RequireOpen();
+            _ranges.Add(range, revision, found.Items, keysOnly);
+            List<KeyValue> pairs = [.. found.Items.Where(pair => !_writes.ContainsKey(pair.KeyText))];
+            foreach ((string key, (byte[]? value, _)) in _writes.Where(write => range.Contains(KeyRange.Bytes(write.Key))))
+            {
+                if (!keysOnly)
+                    _readBack.Add(key);
+                if (value is not null)
+                    pairs.Add(Uncommitted(key, value));
+            }
+            pairs.Sort(static (one, other) => one.Key.Span.SequenceCompareTo(other.Key.Span));
+            return pairs;
+        }
+    }
+
+    // The first read determines the snapshot's revision. Concurrent reads wait for it.
+    private ValueTask<RangeResult> ReadSnapshotAsync(KeyRange keys, bool keysOnly)
+    {
+        TaskCompletionSource<long>? first = null;
+        lock (_lock)
+        {
+            RequireOpen();
+            _revision ??= (first = new TaskCompletionSource<long>()).Task;
+        }
+        return first is null ? ReadAtAsync(keys, keysOnly, _revision) : ReadFirstAsync(keys, keysOnly, first);
+    }
+
+    private async ValueTask<RangeResult> ReadFirstAsync(KeyRange keys, bool keysOnly, TaskCompletionSource<long> revision)
     {
         try
         {
-            RangeResult found = await _store.RangeAsync(KeyRange.Single(key), cancellationToken: _cancellationToken).InPlace();
+            RangeResult found = await _store.RangeAsync(keys, new RangeOptions { KeysOnly = keysOnly }, _cancellationToken).InPlace();
             revision.SetResult(found.Revision);
-            return Single(found);
+            return found;
         }
         catch (Exception failed)
         {
@@ -140,13 +189,13 @@ public sealed class OptimisticTransaction
         }
     }
 
-    private async ValueTask<KeyValue?> ReadAtAsync(string key, Task<long> revision)
+    private async ValueTask<RangeResult> ReadAtAsync(KeyRange keys, bool keysOnly, Task<long> revision)
     {
-        // A client's next request may go to a member that is not as far yet.
-        ReadOptions then = new() { Revision = await revision.InPlace(), Serializable = _store is KeyValueStore };
+        // A client's next request may reach a member that has not applied the revision yet.
+        RangeOptions then = new() { Revision = await revision.InPlace(), Serializable = _store is KeyValueStore, KeysOnly = keysOnly };
         try
         {
-            return await _store.GetAsync(KeyRange.Bytes(key), then, _cancellationToken).InPlace();
+            return await _store.RangeAsync(keys, then, _cancellationToken).InPlace();
         }
         catch (CompactedException)
         {
@@ -170,7 +219,7 @@ public sealed class OptimisticTransaction
 
     private PutOptions? KeptOptions(string key)
     {
-        if (!_reads.TryGetValue(key, out KeyValue? read) && !_readBack.Contains(key))
+        if (!_reads.TryGetValue(key, out KeyValue? read) && (read = _ranges.Find(key)) is null && !_readBack.Contains(key))
             return null;
         return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written) ? written.Options : PutOptions.KeepingLease(read?.Lease);
     }
@@ -181,6 +230,9 @@ public sealed class OptimisticTransaction
             throw new InvalidOperationException(
                 "The transaction was used after its function returned. Await every read inside the function, and do not store the transaction.");
     }
+
+    private static KeyValue Uncommitted(string key, byte[] value) =>
+        new() { Key = KeyRange.Bytes(key), Value = value, CreateRevision = 0, ModRevision = 0, Version = 0 };
 
     private static KeyValue? Single(RangeResult found) => found.Items is [var pair] ? pair : null;
 }

@@ -36,4 +36,13 @@ internal static class Changes
             throw new RaftKvException("The store was closed.", WriteOutcome.NotApplied, inner: closed) { Error = RaftKvError.Stopped };
         }
     }
+
+    /// <summary>Like <see cref="NextAsync"/>, for any change in one of several ranges.</summary>
+    public static async ValueTask NextOfAnyAsync(IKeyValueStore store, KeyRange[] ranges, long seen, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task first = await Task.WhenAny(ranges.Select(keys => NextAsync(store, keys, seen, onlyDeletes: false, done.Token).AsTask())).InPlace();
+        Aside.Complete(store, done.Cancel);
+        await first.InPlace();
+    }
 }

@@ -25,7 +25,9 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     private readonly List<(long Id, TimeSpan TimeToLive, long SentAt)> _idle = [];
     private readonly TimeProvider _leaseTime = given ?? time;
     private ITimer[]? _timers;
-    private bool _looks;
+
+    // The interval that the timers were set to, or null while they are stopped.
+    private TimeSpan? _interval;
 
     /// <summary>Takes a lease that was given back, or has one granted.</summary>
     /// <param name="timeToLive">How long its holder may be silent.</param>
@@ -38,13 +40,6 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         long sentAt = _leaseTime.GetTimestamp();
         LeaseGrant grant = await store.Leases.GrantAsync(timeToLive, cancellationToken: cancellationToken).InPlace();
         return Hold(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseTime));
-    }
-
-    /// <summary>Whether a lease is in the hands of somebody in this process.</summary>
-    public bool Holds(long id)
-    {
-        lock (_lock)
-            return _held.Any(lease => lease.Id == id);
     }
 
     /// <summary>The first of the leases that are in the hands of somebody in this process.</summary>
@@ -132,31 +127,24 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         lock (_lock)
         {
             _held.Add(lease);
-            // Another look may come too late for one with less time.
-            if (!_looks || lease.TimeToLive / 40 < LookMax)
-                SetTimers();
-            _looks = true;
+            // Restarting the timers for every lease would postpone all renewals for as long as a burst lasts.
+            if (_interval is null || IntervalFor(lease) < _interval)
+                SetTimers(IntervalFor(lease));
         }
         return lease;
     }
 
-    private void SetTimers()
+    private static TimeSpan IntervalFor(HeldLease lease) => lease.TimeToLive / 40 < LookMax ? lease.TimeToLive / 40 : LookMax;
+
+    private void SetTimers(TimeSpan interval)
     {
         _timers ??= given is null ? [TimerOf(time)] : [TimerOf(time), TimerOf(given)];
-        TimeSpan pause = Pause();
+        _interval = interval;
         foreach (ITimer timer in _timers)
-            timer.Change(pause, Timeout.InfiniteTimeSpan);
+            timer.Change(interval, Timeout.InfiniteTimeSpan);
 
         ITimer TimerOf(TimeProvider clock) =>
             clock.CreateTimer(static pool => ((LeasePool)pool!).Look(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-    }
-
-    private TimeSpan Pause()
-    {
-        TimeSpan pause = LookMax;
-        foreach (HeldLease lease in _held)
-            pause = lease.TimeToLive / 40 < pause ? lease.TimeToLive / 40 : pause;
-        return pause;
     }
 
     private void Look()
@@ -178,9 +166,9 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
             foreach (HeldLease lease in due)
                 lease.IsRenewing = true;
             _held.ExceptWith(lost);
-            _looks = _held.Count > 0;
-            if (_looks)
-                SetTimers();
+            _interval = null;
+            if (_held.Count > 0)
+                SetTimers(_held.Min(IntervalFor));
         }
         foreach (HeldLease lease in lost)
             lease.Tell();

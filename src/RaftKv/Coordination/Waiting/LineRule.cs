@@ -1,67 +1,84 @@
 namespace RaftKv.Coordination;
 
-/// <summary>Whose turn it is in a line: looks at those who came before, the newest one first, and says which change to wait for.</summary>
+/// <summary>Decides from the older keys of a wait queue whether a waiter may proceed, or which change it must wait for.</summary>
 internal abstract class LineRule
 {
     private static readonly byte[] SharedValue = "shared"u8.ToArray();
 
-    /// <summary>One at a time, in the order in which they came.</summary>
+    /// <summary>One holder at a time, in arrival order.</summary>
     public static LineRule Alone { get; } = new AloneRule();
 
-    /// <summary>All together who keep this rule, unless somebody who does not came before.</summary>
+    /// <summary>Any number of holders with this rule, unless an older key belongs to a caller with another rule.</summary>
     public static LineRule Sharing { get; } = new SharingRule();
 
-    /// <summary>What the keys of those who keep the rule hold. Who does not know it takes them for others who want to be alone.</summary>
-    public virtual ReadOnlyMemory<byte> Value => default;
-
-    /// <summary>Whether the values of those before count.</summary>
-    public virtual bool ReadsValues => false;
-
-    /// <summary>Whether who was not <see cref="IsFirst"/> changes its key when its turn has come, because the one behind looks for that.</summary>
-    public virtual bool TellsTurn => false;
-
-    /// <summary>Everybody at once.</summary>
+    /// <summary>Any number of holders, without waiting.</summary>
     public static LineRule All { get; } = new AllRule();
 
-    /// <summary>Some at a time.</summary>
+    /// <summary>The value of a caller's key. Clients that do not know the value treat the caller as exclusive.</summary>
+    public virtual ReadOnlyMemory<byte> Value => default;
+
+    /// <summary>Whether the rule needs the values of the older keys.</summary>
+    public virtual bool ReadsValues => false;
+
+    /// <summary>How many older keys usually suffice for <see cref="CanDecide"/>.</summary>
+    public virtual int PageSize => 1;
+
+    /// <summary>A limited number of holders, in arrival order.</summary>
     public static LineRule Some(int countMax) => new SomeRule(countMax);
 
-    /// <summary>Whether it is the turn of somebody who came and found so many in the line, itself included, without a look at them.</summary>
+    /// <summary>Whether a new caller may proceed without reading the wait queue, given its length including that caller.</summary>
     public abstract bool IsFirst(long count);
 
-    /// <summary>What to wait for; null when it is this one's turn.</summary>
-    /// <param name="line">All keys of the line.</param>
-    /// <param name="older">Those who came before, the newest one first.</param>
+    /// <summary>Whether the newest of the older keys determine the result of <see cref="Next"/>, so that the rest need not be read.</summary>
+    public virtual bool CanDecide(IReadOnlyList<KeyValue> older) => older.Count >= PageSize;
+
+    /// <summary>Whether a caller that may proceed after reading these keys must first rewrite its key, as a signal to later callers.</summary>
+    public virtual bool MustSignal(IReadOnlyList<KeyValue> older) => false;
+
+    /// <summary>The change to wait for, or null if the caller may proceed.</summary>
+    /// <param name="line">The range of the wait queue.</param>
+    /// <param name="older">The older keys, newest first.</param>
     public abstract Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older);
 
-    /// <summary>A change to wait for, and who is in the way.</summary>
+    /// <summary>A change to wait for, and the key that blocks the caller.</summary>
     internal sealed record Awaited(KeyRange Keys, bool OnlyDeletes, KeyValue Before)
     {
-        /// <summary>Whether nothing but the end of the one before counts.</summary>
+        /// <summary>Whether the caller waits only for the deletion of that key.</summary>
         public bool IsOne => OnlyDeletes && Keys.IsSingle;
     }
 
-    private static Awaited? UntilGone(KeyValue? before) =>
+    private static Awaited? UntilDeleted(KeyValue? before) =>
         before is null ? null : new Awaited(KeyRange.Single(before.Key), OnlyDeletes: true, before);
 
     private sealed class AloneRule : LineRule
     {
         public override bool IsFirst(long count) => count == 1;
 
-        // That one may give up while older ones stay, so the line is read again when it has gone.
-        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilGone(older.Count == 0 ? null : older[0]);
+        // The predecessor may give up while older keys remain, so the wait queue is read again after its deletion.
+        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilDeleted(older.Count == 0 ? null : older[0]);
     }
 
+    // A shared holder that had to read many keys rewrites its own. A shared key with a version above 1 thus proves that no older key is exclusive.
     private sealed class SharingRule : LineRule
     {
         public override ReadOnlyMemory<byte> Value => SharedValue;
 
         public override bool ReadsValues => true;
 
+        public override int PageSize => 16;
+
         public override bool IsFirst(long count) => count == 1;
 
+        public override bool CanDecide(IReadOnlyList<KeyValue> older) => older.Any(IsDecisive);
+
+        public override bool MustSignal(IReadOnlyList<KeyValue> older) => older.Count >= PageSize / 2 && !older.Take(PageSize / 2).Any(IsDecisive);
+
         public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) =>
-            UntilGone(older.FirstOrDefault(static pair => !pair.Value.Span.SequenceEqual(SharedValue)));
+            UntilDeleted(older.FirstOrDefault(IsDecisive) is { } pair && IsExclusive(pair) ? pair : null);
+
+        private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedValue);
+
+        private static bool IsDecisive(KeyValue pair) => IsExclusive(pair) || pair.Version > 1;
     }
 
     private sealed class AllRule : LineRule
@@ -73,11 +90,13 @@ internal abstract class LineRule
 
     private sealed class SomeRule(int countMax) : LineRule
     {
-        public override bool TellsTurn => true;
+        public override int PageSize => (int)Math.Min(int.MaxValue, countMax + 1L);
 
         public override bool IsFirst(long count) => count <= countMax;
 
-        // Any of those who are in may leave first: only the one who is next looks at all of them, and the others at the one before them.
+        public override bool MustSignal(IReadOnlyList<KeyValue> older) => true;
+
+        // Any holder may leave first. Only the first waiter watches all of them; each later waiter watches its predecessor for the signal.
         public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) =>
             older.Count < countMax ? null
             : older.Count == countMax ? new Awaited(line, OnlyDeletes: true, older[0])

@@ -26,7 +26,8 @@ internal sealed class Patience(TimeProvider time, TimeSpan timeout)
         return place.Gone.IsCompleted && await place.Gone.InPlace();
     }
 
-    private async ValueTask UntilAsync(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
+    /// <summary>Runs a wait, and cancels it at the timeout. It may also return earlier, so the caller must check its condition.</summary>
+    public async ValueTask UntilAsync(Func<CancellationToken, ValueTask> wait, CancellationToken cancellationToken)
     {
         TimeSpan left = Left;
         if (left <= TimeSpan.Zero)

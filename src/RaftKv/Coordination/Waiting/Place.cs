@@ -87,8 +87,8 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            // The condition keeps a deletion that comes late from another hold on the same lease.
-            Transaction leave = Transaction.When(Guard).Then(Operation.Delete(KeyRange.Single(key)));
+            // The conditions protect a later hold with the same lease from a delayed deletion, and a record that has replaced the key.
+            Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
             if (lease.Lives && await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace())
             {
                 Go(isDeleted: true);

@@ -4,36 +4,39 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// Those who want the same thing, in the order in which they came: the keys <c>name/lease</c>, with the lease in lower-case hexadecimal digits, by
-/// their create revision. It is the layout of etcd's <c>concurrency</c> package, so that its clients stand in the same line.
+/// The wait queue of one name: the keys <c>name/lease</c>, with the lease ID in lower-case hexadecimal, ordered by create revision. etcd's
+/// <c>concurrency</c> package uses the same layout, so its clients share the queue.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="leases">The leases for it.</param>
-/// <param name="neighbours">The places of this process.</param>
-/// <param name="name">What is wanted.</param>
-internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighbours neighbours, string name)
+/// <param name="leases">The leases of this process.</param>
+/// <param name="neighbours">The wait queue keys of this process.</param>
+/// <param name="admission">Limits the waiters of this process.</param>
+/// <param name="name">The primitive's name.</param>
+internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighbours neighbours, Admission admission, string name)
 {
+    // Small pages include values, which saves a second read from etcd 3.7. Larger ones do not, because the application's records may be large.
+    private const int PageWithValuesMax = 4;
+    private const int PageGrowth = 4;
+
     private readonly byte[] _prefix = KeyRange.Bytes(name + "/");
 
-    private enum Turn
+    private enum WaitResult
     {
-        /// <summary>It has come.</summary>
-        Has,
+        Acquired,
 
-        /// <summary>It did not come in time.</summary>
-        TooLate,
+        TimedOut,
 
-        /// <summary>The place was lost, because the process stood still for example. Another one is to be taken.</summary>
-        Gone,
+        /// <summary>The key or its lease was lost, for example during a process pause. The caller must enter the queue again.</summary>
+        Lost,
     }
 
-    /// <summary>Where the line stands, among other keys and lines whose names go on with a slash.</summary>
+    /// <summary>The range of the wait queue. It may also contain the application's records, and the queues of longer names.</summary>
     public KeyRange Keys => KeyRange.Prefix(_prefix);
 
-    /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value stands in this line.</summary>
+    /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value belongs to this wait queue.</summary>
     public bool IsOfLine(KeyValue pair) => IsDirectlyBelow(pair) && ContenderKey.Is(pair);
 
-    /// <summary>Those pairs of <see cref="Keys"/> that stand in this line, also if they were read without values.</summary>
+    /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
     public async ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, CancellationToken cancellationToken)
     {
         if (store is KeyValueStore || found.Items.Any(static pair => pair.Lease != 0)
@@ -41,98 +44,136 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
         {
             return [.. found.Items.Where(IsOfLine)];
         }
-        // etcd 3.7 leaves the leases out with the values, unless it is to sort by value.
-        RangeOptions withLeases = new() { SortBy = SortBy.Value, KeysOnly = true };
+        // etcd 3.7 omits the leases together with the values, unless it sorts by value.
+        RangeOptions withLeases = new()
+        {
+            SortBy = SortBy.Value,
+            KeysOnly = true,
+            CreateRevisionMin = found.Items.Min(static pair => pair.CreateRevision),
+            CreateRevisionMax = found.Items.Max(static pair => pair.CreateRevision),
+        };
         RangeResult again = await store.RangeAsync(Keys, withLeases, cancellationToken).InPlace();
         HashSet<string> contenders = [.. again.Items.Where(IsOfLine).Select(static pair => pair.KeyText)];
         return [.. found.Items.Where(pair => contenders.Contains(pair.KeyText))];
     }
 
-    /// <summary>Stands in the line until it is this one's turn, or for as long as is said; then nobody is left in the line.</summary>
-    /// <returns>The place; or null, and who was in the way at last.</returns>
-    public async ValueTask<(Place? Place, KeyValue? Before)> WaitAsync(
+    /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
+    /// <returns>The caller's place, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
+    public async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
         LineRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, Patience patience, CancellationToken cancellationToken)
     {
-        for (bool isNew = false; ; isNew = true)
+        cancellationToken.ThrowIfCancellationRequested();
+        // Callers that never wait have a queue of their own, so that waiters with the same name cannot block them.
+        using Admission.Ticket ticket = admission.Enqueue(rule == LineRule.All ? name + "/" : name, isExclusive: rule == LineRule.Alone);
+        if (!await ticket.WaitAsync(patience, cancellationToken).InPlace())
+            return (null, true);
+        try
         {
-            cancellationToken.ThrowIfCancellationRequested();
-            HeldLease lease = await leases.TakeAsync(timeToLive, isNew, cancellationToken).InPlace();
-            bool isIn = false;
-            try
-            {
-                (Turn turn, Place? place, KeyValue? before) = await StandAsync(lease, rule, value, patience, cancellationToken).InPlace();
-                isIn = turn == Turn.Has && place!.IsHeld;
-                if (isIn)
-                    place!.IsAlone = rule == LineRule.Alone;
-                if (isIn || turn == Turn.TooLate)
-                    return (isIn ? place : null, before);
-            }
-            finally
-            {
-                // Also when nobody knows whether the key was written.
-                if (!isIn)
-                    await leases.GiveUpAsync(lease).InPlace();
-            }
+            return await WaitInStoreAsync(new Waiter(rule, value, patience, ticket), timeToLive, cancellationToken).InPlace();
+        }
+        catch (RaftKvException outage) when (outage.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
+        {
+            ticket.ReportOutage(outage);
+            throw;
         }
     }
 
-    /// <summary>Whether it would be the turn of somebody who came now.</summary>
+    /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
     public async ValueTask<bool> IsFreeAsync(LineRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue> line, _) = await ReadOlderAsync(rule, own: 0, isLocal: true, cancellationToken).InPlace();
-        if (rule.Next(Keys, line) is null)
+        (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: 0, isLocal: true, cancellationToken).InPlace();
+        if (rule.Next(Keys, line!) is null)
             return true;
-        // This member may not know yet that somebody left.
+        // This member may not have applied a release yet.
         (line, _) = await ReadOlderAsync(rule, own: 0, isLocal: false, cancellationToken).InPlace();
-        return rule.Next(Keys, line) is null;
+        return rule.Next(Keys, line!) is null;
     }
 
-    /// <summary>Who came first of those who are there, with its value, or null for nobody; and the revision after which changes are news.</summary>
+    /// <summary>The oldest key of the queue with its value, or null if the queue is empty; and the revision of the read.</summary>
     public async ValueTask<(KeyValue? First, long Revision)> FirstAsync(CancellationToken cancellationToken)
     {
-        RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, KeysOnly = true };
-        while (true)
+        for (int limit = 1; ; limit = Grow(limit))
         {
+            RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageWithValuesMax };
             RangeResult found = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
-            if (await ContendersAsync(found, cancellationToken).InPlace() is not [var first, ..])
+            if (await ContendersAsync(found, oldestFirst, cancellationToken).InPlace() is not [var first, ..])
+            {
+                if (found.More)
+                    continue;
                 return (null, found.Revision);
-            // It may have gone since.
-            KeyValue? whole = await store.GetAsync(first.Key, cancellationToken: cancellationToken).InPlace();
+            }
+            KeyValue? whole = oldestFirst.KeysOnly ? await store.GetAsync(first.Key, cancellationToken: cancellationToken).InPlace() : first;
+            // The key may have been deleted between the two reads.
             if (whole?.CreateRevision == first.CreateRevision)
                 return (whole, found.Revision);
         }
     }
 
+    private static int Grow(int limit) => (int)Math.Min(int.MaxValue, (long)limit * PageGrowth);
+
     private bool IsDirectlyBelow(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');
 
-    private async ValueTask<(Turn Turn, Place? Place, KeyValue? Before)> StandAsync(
-        HeldLease lease, LineRule rule, ReadOnlyMemory<byte> value, Patience patience, CancellationToken cancellationToken)
+    private ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, RangeOptions read, CancellationToken cancellationToken) =>
+        read.KeysOnly ? ContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsOfLine)]);
+
+    private async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitInStoreAsync(
+        Waiter waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
+    {
+        for (bool isNew = false; ; isNew = true)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            HeldLease lease = await leases.TakeAsync(timeToLive, isNew, cancellationToken).InPlace();
+            bool isHeld = false;
+            try
+            {
+                (WaitResult result, Place? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
+                if (result == WaitResult.TimedOut)
+                    return (null, neighbours.Find(blocker!) is not null);
+                isHeld = result == WaitResult.Acquired && place!.IsHeld;
+                if (isHeld)
+                {
+                    place!.IsAlone = waiter.Rule == LineRule.Alone;
+                    return (place, false);
+                }
+            }
+            finally
+            {
+                // This also removes a key whose write has an unknown outcome.
+                if (!isHeld)
+                    await leases.GiveUpAsync(lease).InPlace();
+            }
+        }
+    }
+
+    private async ValueTask<(WaitResult Result, Place? Place, KeyValue? Blocker)> EnterAndWaitAsync(
+        HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
         try
         {
-            (Place? place, long count) = await EnterAsync(lease, value, either.Token).InPlace();
+            (Place? place, long count) = await EnterAsync(lease, waiter.Value, either.Token).InPlace();
             if (place is null)
-                return (Turn.Gone, null, null);
-            (Turn turn, KeyValue? before) = rule.IsFirst(count)
-                ? (Turn.Has, null)
-                : await UntilTurnAsync(place, rule, patience, either.Token).InPlace();
-            return (turn, place, before);
+                return (WaitResult.Lost, null, null);
+            waiter.Ticket.MarkEntered();
+            (WaitResult result, KeyValue? blocker) = waiter.Rule.IsFirst(count)
+                ? (WaitResult.Acquired, null)
+                : await WaitForOlderAsync(place, waiter, either.Token).InPlace();
+            return (result, place, blocker);
         }
         catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
         {
-            // It ended unnoticed, before it was taken from the pool or while the process stood still.
-            return (Turn.Gone, null, null);
+            // The lease expired unnoticed, in the pool or during a process pause.
+            return (WaitResult.Lost, null, null);
         }
         catch (OperationCanceledException) when (either.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            return (Turn.Gone, null, null);
+            return (WaitResult.Lost, null, null);
         }
     }
 
-    // Who need not wait is in after one write, which counts the line without reading it. If the key is there, an
-    // earlier holder's write for the same lease came late.
+    // The write also counts the queue, so a caller that need not wait reads no keys. If the key exists, a delayed write of the lease's previous user
+    // created it.
     private async ValueTask<(Place? Place, long Count)> EnterAsync(HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         byte[] key = [.. _prefix, .. KeyRange.Bytes(lease.Id.ToString("x", CultureInfo.InvariantCulture))];
@@ -148,28 +189,31 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
         return (place, ((RangeResult)entered.Results[1]).Count);
     }
 
-    private async ValueTask<(Turn Turn, KeyValue? Before)> UntilTurnAsync(
-        Place place, LineRule rule, Patience patience, CancellationToken cancellationToken)
+    private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(Place place, Waiter waiter, CancellationToken cancellationToken)
     {
+        (LineRule rule, _, Patience patience, Admission.Ticket ticket) = waiter;
         long seen = place.Revision;
         while (true)
         {
-            // Who came before only ever goes: what this member knows is enough if it knows of the place.
-            (List<KeyValue> older, long revision) = await ReadOlderAsync(rule, place.Revision, isLocal: true, cancellationToken).InPlace();
+            // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
+            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, place.Revision, isLocal: true, cancellationToken).InPlace();
             if (revision < seen)
                 (older, revision) = await ReadOlderAsync(rule, place.Revision, isLocal: false, cancellationToken).InPlace();
-            if (older.Count == 0 || older[0].CreateRevision != place.Revision)
-                return (Turn.Gone, null);
-            older.RemoveAt(0);
+            if (older is null)
+                return (WaitResult.Lost, null);
             if (rule.Next(Keys, older) is not { } awaited)
-                return (rule.TellsTurn && !await TellTurnAsync(place, cancellationToken).InPlace() ? Turn.Gone : Turn.Has, null);
+            {
+                bool isIntact = !rule.MustSignal(older) || await SignalAsync(place, cancellationToken).InPlace();
+                return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
+            }
+            ticket.MarkBlocked();
             if (patience.IsOver)
-                return (Turn.TooLate, awaited.Before);
+                return (WaitResult.TimedOut, awaited.Before);
             if (awaited.IsOne && neighbours.Find(awaited.Before) is { } neighbour)
             {
-                // Nobody is left before this one if that one was alone.
+                // An exclusive holder has no older keys, so after its release nothing blocks this caller.
                 if (await patience.UntilGoneAsync(neighbour, cancellationToken).InPlace())
-                    return (Turn.Has, null);
+                    return (WaitResult.Acquired, null);
             }
             else
                 await patience.UntilChangedAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
@@ -177,26 +221,37 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
         }
     }
 
-    // The newest one first; with the one that was created at the given revision, or all for 0.
-    private async ValueTask<(List<KeyValue> Older, long Revision)> ReadOlderAsync(
+    // Reads only as many keys as the rule needs, newest first. They are older than the key that was created at the revision 'own', or any keys for 0.
+    // The list is null if that key is not in the queue.
+    private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
         LineRule rule, long own, bool isLocal, CancellationToken cancellationToken)
     {
-        RangeOptions newestFirst = new()
+        for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = Grow(limit))
         {
-            SortBy = SortBy.CreateRevision,
-            Descending = true,
-            CreateRevisionMax = own,
-            KeysOnly = !rule.ReadsValues,
-            Serializable = isLocal,
-        };
-        RangeResult found = await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace();
-        return (await ContendersAsync(found, cancellationToken).InPlace(), found.Revision);
+            RangeOptions newestFirst = new()
+            {
+                SortBy = SortBy.CreateRevision,
+                Descending = true,
+                CreateRevisionMax = own,
+                Limit = limit,
+                KeysOnly = !rule.ReadsValues && limit > PageWithValuesMax,
+                Serializable = isLocal,
+            };
+            RangeResult found = await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace();
+            List<KeyValue> older = await ContendersAsync(found, newestFirst, cancellationToken).InPlace();
+            if (own != 0 && older.RemoveAll(pair => pair.CreateRevision == own) == 0)
+                return (null, found.Revision);
+            if (!found.More || rule.CanDecide(older))
+                return (older, found.Revision);
+        }
     }
 
-    private async ValueTask<bool> TellTurnAsync(Place place, CancellationToken cancellationToken)
+    private async ValueTask<bool> SignalAsync(Place place, CancellationToken cancellationToken)
     {
         PutOptions kept = new() { Lease = place.Lease.Id, KeepsValue = true };
-        Transaction tell = Transaction.When(place.Guard).Then(Operation.Put(place.Key, default, kept));
-        return await store.TryCommitAsync(tell, cancellationToken).InPlace() is null or { Succeeded: true };
+        Transaction signal = Transaction.When(place.Guard, place.LeaseGuard).Then(Operation.Put(place.Key, default, kept));
+        return await store.TryCommitAsync(signal, cancellationToken).InPlace() is null or { Succeeded: true };
     }
+
+    private sealed record Waiter(LineRule Rule, ReadOnlyMemory<byte> Value, Patience Patience, Admission.Ticket Ticket);
 }

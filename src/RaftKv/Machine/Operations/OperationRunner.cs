@@ -24,9 +24,9 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
     public long AnswerBytesLeft { get; set; } = long.MaxValue;
 
     /// <summary>Runs a transaction that only reads on a snapshot.</summary>
-    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long answerBytesMax)
+    public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long answerBytesMax, CreationIndex? index = null)
     {
-        OperationRunner runner = new(new SnapshotView(snapshot), writer: null) { _readBytesLeft = answerBytesMax };
+        OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readBytesLeft = answerBytesMax };
         StoreResult result = runner.Run(Operation.Nested(transaction));
         return runner._readBytesLeft < 0 ? runner.Refuse(StoreStatus.AnswerTooLarge, 0) : result;
     }

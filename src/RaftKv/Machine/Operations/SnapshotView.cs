@@ -2,14 +2,23 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>A snapshot, for transactions that only read.</summary>
-internal sealed class SnapshotView(MvccReadTransaction snapshot) : IStoreView
+/// <summary>A snapshot, for reads that do not go through the log.</summary>
+/// <param name="snapshot">The snapshot.</param>
+/// <param name="index">The index of the snapshot's store, or null to scan.</param>
+internal sealed class SnapshotView(MvccReadTransaction snapshot, CreationIndex? index = null) : IStoreView
 {
     public long Revision => snapshot.Revision;
 
     public long CompactedRevision => snapshot.CompactedRevision;
 
-    public Storage.Mvcc.RangeResult Range(RangeQuery query) => snapshot.Range(query);
+    /// <exception cref="CompactedException">The query asks for a value that was dropped.</exception>
+    public Storage.Mvcc.RangeResult Range(RangeQuery query)
+    {
+        Storage.Mvcc.RangeResult found = index?.TryRange(snapshot, query) ?? snapshot.Range(query);
+        if (!query.KeysOnly)
+            DroppedValues.Require(snapshot, query.Revision, found.Items);
+        return found;
+    }
 
     public bool HasLease(long id) => snapshot.GetBlob(BlobNames.Lease(id)) is not null;
 }

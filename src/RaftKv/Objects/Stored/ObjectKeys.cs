@@ -6,7 +6,7 @@ namespace RaftKv.Objects;
 internal sealed class ObjectKeys
 {
     /// <summary>What the keys of all objects begin with.</summary>
-    public const string Root = "raftkv/objects/";
+    public const string Root = Machine.DroppedValues.ObjectRoot;
 
     /// <summary>Set in the id in an entry's key if its sender reports no result before the entry is settled.</summary>
     private const long Contested = 1L << 47;

@@ -1,0 +1,202 @@
+namespace RaftKv.Coordination;
+
+/// <summary>
+/// Limits how many callers of this process wait in the store for one name. The others wait here in arrival order, and cost no lease, key or watch.
+/// </summary>
+/// <remarks>
+/// A caller is admitted until it acquires the hold or gives up, so holders are not limited. Each admitted caller has its own key, so a caller of
+/// another process waits behind at most <see cref="AdmittedMax"/> waiters of this one.
+/// </remarks>
+internal sealed class Admission(IKeyValueStore store)
+{
+    /// <summary>The maximum number of admitted callers per name.</summary>
+    public const int AdmittedMax = 32;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, Line> _lines = [];
+
+    internal enum State
+    {
+        /// <summary>Waits for admission.</summary>
+        Queued,
+
+        /// <summary>Is writing its key.</summary>
+        Entering,
+
+        /// <summary>Has a key, and does not know yet whether it must wait.</summary>
+        Entered,
+
+        /// <summary>Has found an older key that it must wait for.</summary>
+        Blocked,
+
+        /// <summary>Has left, or was refused.</summary>
+        Ended,
+    }
+
+    /// <summary>Adds a caller to the end of a name's queue. Dispose the ticket when the caller stops waiting.</summary>
+    /// <param name="name">The primitive's name.</param>
+    /// <param name="isExclusive">Whether the caller must write its key after all earlier callers, and before all later ones.</param>
+    public Ticket Enqueue(string name, bool isExclusive)
+    {
+        Ticket ticket;
+        lock (_lock)
+        {
+            if (!_lines.TryGetValue(name, out Line? line))
+                _lines.Add(name, line = new Line(name));
+            ticket = new Ticket(this, line, isExclusive);
+            line.Queued.AddLast(ticket.Node);
+        }
+        Dispatch(ticket.Line);
+        return ticket;
+    }
+
+    private void Move(Ticket ticket, State state, RaftKvException? outage = null)
+    {
+        Line line = ticket.Line;
+        lock (_lock)
+        {
+            line.Move(ticket, state);
+            while (outage is not null && line.Queued.First?.Value is { } queued)
+                line.Decide(queued, State.Ended, outage);
+        }
+        Dispatch(line);
+    }
+
+    private void MarkOverdue(Ticket ticket)
+    {
+        lock (_lock)
+            ticket.Line.Overdue.Enqueue(ticket);
+        Dispatch(ticket.Line);
+    }
+
+    // Callers continue inline, and may end at once. Only one thread notifies them, in a loop, so that a long queue cannot overflow the stack.
+    private void Dispatch(Line line)
+    {
+        for (bool isDispatcher = false; ; isDispatcher = true)
+        {
+            Ticket? next;
+            lock (_lock)
+            {
+                if (line.IsDispatching && !isDispatcher)
+                    return;
+                line.IsDispatching = (next = line.NextDecided()) is not null;
+                if (next is null)
+                {
+                    if (line.IsEmpty && _lines.GetValueOrDefault(line.Name) == line)
+                        _lines.Remove(line.Name);
+                    return;
+                }
+            }
+            Aside.Complete(store, next.Decided.SetResult);
+        }
+    }
+
+    /// <summary>One caller's position. Its state is guarded by the admission's lock.</summary>
+    internal sealed class Ticket : IDisposable
+    {
+        private readonly Admission _admission;
+
+        public Ticket(Admission admission, Line line, bool isExclusive) =>
+            (_admission, Line, IsExclusive, Node) = (admission, line, isExclusive, new LinkedListNode<Ticket>(this));
+
+        public Line Line { get; }
+
+        public bool IsExclusive { get; }
+
+        public LinkedListNode<Ticket> Node { get; }
+
+        public State State { get; set; }
+
+        public TaskCompletionSource Decided { get; } = new();
+
+        public RaftKvException? Outage { get; set; }
+
+        /// <summary>Waits for admission.</summary>
+        /// <returns>False if the timeout has passed and an earlier caller is blocked, which means that this caller would be blocked too.</returns>
+        /// <exception cref="RaftKvException">An earlier caller found the cluster unavailable.</exception>
+        public async ValueTask<bool> WaitAsync(Patience patience, CancellationToken cancellationToken)
+        {
+            while (!Decided.Task.IsCompleted && !patience.IsOver)
+                await patience.UntilAsync(cancel => new ValueTask(Decided.Task.WaitAsync(cancel)), cancellationToken).InPlace();
+            if (!Decided.Task.IsCompleted)
+            {
+                _admission.MarkOverdue(this);
+                await Decided.Task.WaitAsync(cancellationToken).InPlace();
+            }
+            return Outage is null
+                ? State != State.Ended
+                : throw new RaftKvException(
+                    $"The cluster was unavailable for an earlier caller of '{Line.Name}', so this call was not sent. {Outage.Message}",
+                    WriteOutcome.NotApplied, inner: Outage)
+                { Error = Outage.Error };
+        }
+
+        public void MarkEntered() => _admission.Move(this, State.Entered);
+
+        public void MarkBlocked() => _admission.Move(this, State.Blocked);
+
+        /// <summary>Fails all queued callers. Otherwise each would wait for a request timeout of its own, one after another.</summary>
+        public void ReportOutage(RaftKvException outage) => _admission.Move(this, State.Ended, outage);
+
+        public void Dispose() => _admission.Move(this, State.Ended);
+    }
+
+    /// <summary>The callers of one name.</summary>
+    internal sealed class Line(string name)
+    {
+        private readonly Queue<Ticket> _decided = new();
+        private int _admitted;
+        private int _entering;
+        private int _blocked;
+        private bool _isEnteringExclusive;
+
+        public string Name => name;
+
+        public LinkedList<Ticket> Queued { get; } = new();
+
+        /// <summary>Callers whose timeout has passed while they were queued. Some may have been admitted since.</summary>
+        public Queue<Ticket> Overdue { get; } = new();
+
+        public bool IsDispatching { get; set; }
+
+        public bool IsEmpty => _admitted == 0 && Queued.Count == 0;
+
+        /// <summary>Admits or refuses callers, and returns the next one to notify, or null.</summary>
+        public Ticket? NextDecided()
+        {
+            while (Queued.First?.Value is { } first && _admitted < AdmittedMax && (_entering == 0 || !(first.IsExclusive || _isEnteringExclusive)))
+            {
+                _isEnteringExclusive = first.IsExclusive;
+                Decide(first, State.Entering);
+            }
+            while (Overdue.TryPeek(out Ticket? overdue) && (_blocked > 0 || overdue.State != State.Queued))
+            {
+                if (Overdue.Dequeue().State == State.Queued)
+                    Decide(overdue, State.Ended);
+            }
+            return _decided.TryDequeue(out Ticket? next) ? next : null;
+        }
+
+        public void Decide(Ticket ticket, State state, RaftKvException? outage = null)
+        {
+            Move(ticket, state);
+            ticket.Outage = outage;
+            _decided.Enqueue(ticket);
+        }
+
+        public void Move(Ticket ticket, State state)
+        {
+            if (ticket.State == State.Queued)
+                Queued.Remove(ticket.Node);
+            Count(ticket.State, -1);
+            Count(ticket.State = state, 1);
+        }
+
+        private void Count(State state, int change)
+        {
+            _admitted += state is State.Queued or State.Ended ? 0 : change;
+            _entering += state == State.Entering ? change : 0;
+            _blocked += state == State.Blocked ? change : 0;
+        }
+    }
+}

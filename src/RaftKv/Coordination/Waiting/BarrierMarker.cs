@@ -1,0 +1,56 @@
+using System.Globalization;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>One read of a barrier's marker, which holds the create revision of the last participant that has passed.</summary>
+/// <remarks>
+/// The marker's key is the barrier's name, where earlier releases look for it. If the application may have written that key, the barrier leaves it
+/// alone and uses a fallback key. The larger of the two values applies.
+/// </remarks>
+/// <param name="name">The barrier's name.</param>
+/// <param name="primary">The pair under that name, or null.</param>
+/// <param name="fallback">The pair under the fallback key, or null.</param>
+internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fallback)
+{
+    /// <summary>Participants with this create revision or an older one have passed.</summary>
+    public long Passed => Math.Max(Parse(primary), Parse(fallback));
+
+    /// <summary>The keys in which the marker's next change may appear.</summary>
+    public KeyRange[] Keys => primary is null ? [KeyRange.Single(name)] : [KeyRange.Single(name), FallbackKey(name)];
+
+    public static KeyRange FallbackKey(string name) => KeyRange.Single($"{name}/.raftkv-barrier");
+
+    /// <summary>Moves the marker to a revision, unless another participant has moved it since it was read.</summary>
+    public async ValueTask AdvanceAsync(IKeyValueStore store, WaitingLine line, long revision, CancellationToken cancellationToken)
+    {
+        (KeyRange primaryKey, KeyRange fallbackKey) = (KeyRange.Single(name), FallbackKey(name));
+        KeyRange key = primary is null || await IsMarkerAsync(store, line, cancellationToken).InPlace() ? primaryKey : fallbackKey;
+        Transaction advance = Transaction
+            .When(
+                Compare.ModRevision(primaryKey).Equal(primary?.ModRevision ?? 0), Compare.ModRevision(fallbackKey).Equal(fallback?.ModRevision ?? 0))
+            .Then(Operation.Put(key.Start, KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture))));
+        await store.TryCommitAsync(advance, cancellationToken).InPlace();
+    }
+
+    // Returns 0 for a value that cannot be a marker. A record that could be one is lower than its own revision, so it releases no later participant.
+    private static long Parse(KeyValue? pair) => pair is { Lease: 0 }
+        && long.TryParse(pair.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision < pair.ModRevision
+            ? revision
+            : 0;
+
+    // A number is a marker only if the history shows that a participant arrived at that revision.
+    private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitingLine line, CancellationToken cancellationToken)
+    {
+        long revision = Parse(primary);
+        try
+        {
+            RangeOptions arrival = new() { Revision = revision, CreateRevisionMin = revision };
+            return revision > 0 && (await store.RangeAsync(line.Keys, arrival, cancellationToken).InPlace()).Items.Any(line.IsOfLine);
+        }
+        catch (CompactedException)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,56 @@
+using RaftKv.Storage.Mvcc;
+using RaftKv.Transactions;
+
+namespace RaftKv.Machine;
+
+/// <summary>Keeps reads at a past revision from returning a dropped value (<see cref="TransientRecords"/>) as an empty one.</summary>
+/// <remarks>
+/// The history stores a dropped value as empty, without a flag. So any empty version under a rule's key prefix is treated as dropped once it has
+/// been replaced or deleted. A flag would change the members' hashes, and so needs a new format.
+/// </remarks>
+internal static class DroppedValues
+{
+    /// <summary>The key prefix of replicated objects.</summary>
+    public const string ObjectRoot = "raftkv/objects/";
+
+    private static readonly byte[] ObjectPrefix = KeyRange.Bytes(ObjectRoot);
+
+    /// <summary>Whether an empty old version of a key may have had a value. An object's counter never has one: only its version matters.</summary>
+    public static bool MayBeDropped(IEnumerable<TransientValues> rules, ReadOnlyMemory<byte> key) =>
+        rules.Any(rule => key.Span.StartsWith(rule.KeyPrefix.Span)) && !(key.Span.StartsWith(ObjectPrefix) && key.Span.EndsWith("/n"u8));
+
+    /// <summary>Checks the pairs that were read from a snapshot at a revision, which is 0 or less for the newest one.</summary>
+    /// <exception cref="CompactedException">A value was dropped.</exception>
+    public static void Require(MvccReadTransaction snapshot, long revision, IReadOnlyList<Storage.Mvcc.KeyValue> pairs)
+    {
+        if (revision > 0 && Find(snapshot, revision, pairs.Where(static pair => pair.ValueLength == 0).Select(Queries.Pair)) is { } dropped)
+            throw dropped;
+    }
+
+    /// <summary>Whether a response shows that its operation changed a key.</summary>
+    public static bool HasChanged(OperationResult result) =>
+        result is PutResult or DeleteResult { Deleted: > 0 } || (result is TransactionResult nested && nested.Results.Any(HasChanged));
+
+    /// <summary>Returns the error for the first dropped value in a response, or null. The snapshot must be newer than the response.</summary>
+    public static CompactedException? Find(MvccReadTransaction snapshot, Operation operation, OperationResult result) => (operation, result) switch
+    {
+        (RangeOperation { ReadsPast: true } range, RangeResult found) =>
+            Find(snapshot, range.Revision, found.Items.Where(static pair => pair.Value.IsEmpty)),
+        (TransactionOperation nested, TransactionResult ran) => BranchPath.Branch(nested.Transaction, ran.Succeeded)
+            .Zip(ran.Results, (inner, response) => Find(snapshot, inner, response)).FirstOrDefault(static dropped => dropped is not null),
+        _ => null,
+    };
+
+    private static CompactedException? Find(MvccReadTransaction snapshot, long revision, IEnumerable<KeyValue> empty)
+    {
+        TransientValues[]? rules = null;
+        foreach (KeyValue pair in empty)
+        {
+            if (!MayBeDropped(rules ??= TransientRecords.Read(snapshot), pair.Key))
+                continue;
+            if (snapshot.Range(new RangeQuery { Key = pair.Key, KeysOnly = true }).Items is not [var last] || last.ModRevision != pair.ModRevision)
+                return CompactedException.Dropped(revision, snapshot.Revision, pair.KeyText);
+        }
+        return null;
+    }
+}

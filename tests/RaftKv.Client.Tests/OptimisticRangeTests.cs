@@ -1,0 +1,76 @@
+using RaftKv.Client.Tests.Support;
+
+namespace RaftKv.Client.Tests;
+
+/// <summary>Range reads in optimistic transactions, wherever the store is.</summary>
+public sealed class OptimisticRangeTests(Homes homes)
+{
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task Five_callers_that_add_a_key_to_an_empty_range_add_one_key(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        KeyRange seats = KeyRange.Prefix("seats/");
+        TaskCompletionSource allCounted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        int counts = 0;
+
+        await Task.WhenAll(Enumerable.Range(0, 5).Select(caller => store.TransactAsync(async transaction =>
+        {
+            if (await transaction.CountAsync(seats) == 0)
+                transaction.Put($"seats/{caller}", "taken");
+            if (Interlocked.Increment(ref counts) == 5)
+                allCounted.SetResult();
+            await allCounted.Task;
+        }).AsTask()));
+
+        Assert.Equal(1, await store.CountAsync(seats));
+    }
+
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task An_insert_a_change_and_a_deletion_conflict_with_a_large_range_and_other_writes_do_not(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        foreach (int[] numbers in Enumerable.Range(0, 1000).Chunk(100))
+            await store.TransactAsync(Transactions.Transaction.Always([.. numbers.Select(n => Transactions.Operation.Put($"large/{n}", "v"))]));
+        Queue<Func<Task>> interference = new(
+        [
+            async () => await store.PutAsync("large/new", "v"),
+            async () => await store.PutAsync("large/500", "changed"),
+            async () => await store.DeleteAsync("large/999"),
+            async () => await store.DeleteAsync("large/0"),
+            async () => await store.PutAsync("large0", "outside"),
+        ]);
+
+        await store.TransactAsync(async transaction =>
+        {
+            transaction.Put("large-count", $"{(await transaction.RangeAsync(KeyRange.Prefix("large/"))).Count}");
+            await interference.Dequeue()();
+        });
+
+        Assert.Empty(interference);
+        Assert.Equal("999", (await store.GetAsync("large-count"))!.ValueText);
+    }
+
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task A_range_read_sees_the_transactions_own_writes_and_a_put_keeps_the_lease(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        long lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await store.PutAsync("own/b", "old", new PutOptions { Lease = lease });
+        await store.PutAsync("own/c", "old");
+        await store.PutAsync("own/d", "old");
+
+        await store.TransactAsync(async transaction =>
+        {
+            transaction.Put("own/a", "new");
+            transaction.Put("own/d", "new");
+            transaction.Put("owner", "outside");
+            transaction.Delete("own/c");
+            IReadOnlyList<KeyValue> seen = await transaction.RangeAsync(KeyRange.Prefix("own/"));
+            Assert.Equal(["own/a=new", "own/b=old", "own/d=new"], seen.Select(static pair => $"{pair.KeyText}={pair.ValueText}"));
+            Assert.Equal(3, await transaction.CountAsync(KeyRange.Prefix("own/")));
+            transaction.Put("own/b", "new");
+        });
+
+        Assert.Equal(lease, (await store.GetAsync("own/b"))!.Lease);
+    }
+}

@@ -1,0 +1,128 @@
+using RaftKv.Coordination;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Tests.Coordination;
+
+/// <summary>Many callers of one process ask for the same lock at once.</summary>
+public sealed class BurstTests
+{
+    private const int Callers = 200;
+
+    [Long]
+    [Fact]
+    public async Task Five_thousand_callers_get_a_lock_in_order_and_an_unrelated_lock_is_kept()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        KeyValueStore store = member.Store;
+        await using LockHandle unrelated = await store.Locks.AcquireAsync("unrelated");
+        List<int> served = [];
+        long keysMax = 0;
+
+        await Task.WhenAll(Enumerable.Range(0, 5000).Select(async caller =>
+        {
+            await using LockHandle held = await store.Locks.AcquireAsync("job");
+            served.Add(caller);
+            keysMax = Math.Max(keysMax, await store.CountAsync(KeyRange.Prefix("job/"), new ReadOptions { Serializable = true }));
+        }));
+
+        Assert.InRange(keysMax, 1, 100);
+        Assert.Equal(Enumerable.Range(0, 5000), served);
+        Assert.Equal(ReleaseOutcome.Released, await unrelated.ReleaseAsync());
+    }
+
+    [Fact]
+    public async Task A_lease_is_renewed_while_other_callers_keep_taking_short_leases()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        Interposed store = new(member.Store);
+        ManualTime time = new();
+        Locks locks = new Coordinator(store, time).Locks;
+        LockOptions brief = new() { TimeToLive = TimeSpan.FromSeconds(9) };
+        await using LockHandle unrelated = await locks.AcquireAsync("unrelated", brief);
+
+        for (int i = 0; i < 40; i++)
+        {
+            time.Advance(TimeSpan.FromMilliseconds(100));
+            await (await locks.AcquireAsync("job", brief)).DisposeAsync();
+        }
+
+        Assert.Contains("KeepAlive", store.Calls);
+    }
+
+    [Fact]
+    public async Task A_burst_does_not_starve_another_process()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        KeyValueStore store = member.Store;
+        LockHandle first = await store.Locks.AcquireAsync("job");
+        int served = 0;
+        Task burst = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => TakeAsync(store)));
+        Interposed other = new(store);
+        Task<int> outsider = TakeAsync(other);
+        await Until.True(() => other.Calls.Contains("Watch"), "the other process waits");
+
+        await first.DisposeAsync();
+
+        Assert.InRange(await outsider, 1, Callers / 2);
+        await burst;
+
+        async Task<int> TakeAsync(IKeyValueStore process)
+        {
+            await using LockHandle held = await process.Locks.AcquireAsync("job");
+            return ++served;
+        }
+    }
+
+    [Fact]
+    public async Task Callers_that_time_out_or_cancel_leave_nothing_behind()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        KeyValueStore store = member.Store;
+        LockHandle held = await store.Locks.AcquireAsync("job");
+        using CancellationTokenSource cancel = new();
+        Task[] canceled = [.. Enumerable.Range(0, Callers).Select(_ => store.Locks.AcquireAsync("job", null, cancel.Token).AsTask())];
+        LockOptions hasty = new() { WaitTimeout = TimeSpan.FromMilliseconds(1) };
+
+        RaftKvException late = await Assert.ThrowsAsync<RaftKvException>(() => store.Locks.AcquireAsync("job", hasty).AsTask());
+        await cancel.CancelAsync();
+
+        Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (late.Error, late.Outcome));
+        Assert.Contains("This process itself", late.Message, StringComparison.Ordinal);
+        foreach (Task call in canceled)
+            Assert.Equal(cancel.Token, (await Assert.ThrowsAnyAsync<OperationCanceledException>(() => call)).CancellationToken);
+        await held.DisposeAsync();
+        await using LockHandle? free = await store.Locks.TryAcquireAsync("job");
+        Assert.NotNull(free);
+    }
+
+    [Fact]
+    public async Task Callers_that_do_not_wait_all_get_a_free_shared_lock()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        LockOptions shared = new() { Shared = true };
+
+        LockHandle?[] held =
+            await Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => member.Store.Locks.TryAcquireAsync("book", shared).AsTask()));
+
+        Assert.DoesNotContain(null, held);
+        Assert.Null(await member.Store.Locks.TryAcquireAsync("book"));
+    }
+
+    [Theory]
+    [InlineData(RaftKvError.NoLeader, 1)]
+    [InlineData(RaftKvError.Stopped, Callers)]
+    public async Task An_outage_fails_all_callers_with_one_request_and_other_errors_fail_each_caller(RaftKvError error, int requests)
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        TaskCompletionSource response = new();
+        Interposed store = new(member.Store) { Before = _ => response.Task };
+        Task[] calls = [.. Enumerable.Range(0, Callers).Select(_ => store.Locks.AcquireAsync("job").AsTask())];
+
+        response.SetException(new RaftKvException("Refused.", WriteOutcome.NotApplied) { Error = error });
+
+        await Task.WhenAll(calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        Assert.All(calls, call => Assert.Equal(error, Assert.IsType<RaftKvException>(call.Exception?.InnerException).Error));
+        Assert.Equal(requests, store.Calls.Count);
+    }
+}
