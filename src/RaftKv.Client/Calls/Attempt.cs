@@ -12,6 +12,9 @@ internal enum CallKind : byte
     /// <summary>A read that needs a leader.</summary>
     Read,
 
+    /// <summary>Renews a lease. It is retried like a read, but does not wait for a probe, which may be stuck behind other requests.</summary>
+    Renewal,
+
     /// <summary>A write that may be retried even if its outcome is unknown. The caller knows how to interpret the response to a retry.</summary>
     Repeatable,
 
