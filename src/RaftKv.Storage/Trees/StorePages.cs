@@ -99,7 +99,7 @@ internal sealed class StorePages : IDisposable
         _released.Clear();
         _unread.Clear();
         long oldest = Readers.OldestSnapshot(_current.Transaction);
-        FreeList.ReclaimYoung(_current.Transaction, Readers, _isHeld, _released);
+        FreeList.ReclaimYoung(_current.Transaction, DurableTransaction, Readers, _isHeld, _released);
         bool more = FreeList.Reclaim(oldest, DurableTransaction, PagesReclaimedPerSlice, _isHeld, _released, _unread);
         if (_unread.Count > 0)
             Cache.Unload(_unread);

@@ -199,7 +199,8 @@ internal sealed class TreeStore : IDisposable
         }
         Pages.Publish(new TreeState(transaction.Number, transaction.Trees, transaction.Marks));
         FreeList.AddFreed(transaction.Number, transaction.FreedVolatile, inCheckpoint: false);
-        FreeList.AddYoung(transaction.Number, transaction.FreedYoung, transaction.YoungMade);
+        FreeList.AddYoung(transaction.Number, transaction.FreedYoung, transaction.YoungMade, inCheckpoint: false);
+        FreeList.AddYoung(transaction.Number, transaction.FreedYoungDurable, transaction.YoungMade, inCheckpoint: true);
         FreeList.AddFreed(transaction.Number, transaction.FreedDurable, inCheckpoint: true);
         _checkpointer.NoteCommit(transaction);
         Shrinker.NoteCommit(transaction);

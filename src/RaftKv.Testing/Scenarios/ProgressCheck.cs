@@ -28,11 +28,13 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
 
     private const long StoreBytesMax = 512 * 1024;
 
-    // An open snapshot pins the pages of every later checkpoint, until its transfer is canceled after about two election timeouts.
-    private const long SlowTransferBytesMax = 1024 * 1024;
+    // An open view pins the state that it reads, and the large values that are removed meanwhile. It lasts for the action "hold", or until a slow
+    // transfer is canceled after about two election timeouts.
+    private const long OpenViewBytesMax = 512 * 1024;
 
     private readonly SimulatedCluster _cluster = run.Cluster;
     private readonly SortedSet<NodeId> _faulty = [];
+    private readonly SortedSet<NodeId> _heldView = [];
     private readonly SortedDictionary<NodeId, Term> _terms = [];
 
     // The start time of each client's pending request.
@@ -40,7 +42,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private readonly SortedDictionary<NodeId, (long FoundAt, Func<bool> IsRepaired)> _damage = [];
     private (SimulatedNode Node, Term Term)? _established;
     private long _fastLeaderAt;
-    private long _storeBytesMax = StoreBytesMax;
+    private bool _hasSlowTransfer;
     private int _clients;
     private bool _isEnding;
 
@@ -57,10 +59,16 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     /// <summary>Records which member a fault affects, and whether the fault slows a snapshot transfer.</summary>
     public void Notice(string fault)
     {
-        if (fault.StartsWith("narrow ", StringComparison.Ordinal))
-            _storeBytesMax = StoreBytesMax + SlowTransferBytesMax;
+        _hasSlowTransfer |= fault.StartsWith("narrow ", StringComparison.Ordinal);
         if (fault.Split(' ') is [not ("flush" or "bandwidth"), var member, ..])
             _faulty.Add(new NodeId(long.Parse(member, System.Globalization.CultureInfo.InvariantCulture)));
+    }
+
+    /// <summary>Records whether a client's action holds a view of a member's store open.</summary>
+    public void Notice(SimulatedNode node, string action)
+    {
+        if (action.StartsWith("hold ", StringComparison.Ordinal))
+            _heldView.Add(node.Id);
     }
 
     /// <summary>Records that a reader has found damage in a member's state.</summary>
@@ -183,8 +191,9 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         {
             if (!node.HasLogStore && node.Disk.BytesUnder("wal/") is var log && log > logBytesMax)
                 throw Violation($"the log of member {node.Id} has {log} bytes, but its bound is {logBytesMax}");
-            if (node.Disk.BytesUnder("store/store.db") is var store && store > _storeBytesMax)
-                throw Violation($"the store of member {node.Id} has {store} bytes, but its bound is {_storeBytesMax}");
+            long storeBytesMax = StoreBytesMax + (_hasSlowTransfer || _heldView.Contains(node.Id) ? OpenViewBytesMax : 0);
+            if (node.Disk.BytesUnder("store/store.db") is var store && store > storeBytesMax)
+                throw Violation($"the store of member {node.Id} has {store} bytes, but its bound is {storeBytesMax}");
         }
     }
 

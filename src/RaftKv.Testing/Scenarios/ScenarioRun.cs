@@ -174,6 +174,7 @@ internal sealed class ScenarioRun : IDisposable
         }
         string[] words = step.Words.Split(' ', 4);
         SimulatedNode node = Cluster.Node(new NodeId(long.Parse(words[2], CultureInfo.InvariantCulture)));
+        _progress?.Notice(node, words[3]);
         if (node.IsWorking && _busy.Add(words[1]))
             _ = GuardAsync(ActAsync(words[1], node, words[3], new SplittableRandom(_scenario.Seed).Fork(step.Words)));
     }

@@ -30,7 +30,17 @@ public class OldReaderTests
         Assert.InRange(bytesBeside, 0, bytes * 3 / 2);
     }
 
-    private static (int Checkpoints, long Bytes) Run(int views)
+    [Theory]
+    [InlineData(1)]
+    [InlineData(4)]
+    public void Checkpoints_during_an_open_view_do_not_grow_the_file(int views)
+    {
+        (_, long bytes) = Run(views: 0, checkpointPuts: 20);
+        (_, long bytesBeside) = Run(views, checkpointPuts: 20);
+        Assert.InRange(bytesBeside, 0, bytes * 5 / 4);
+    }
+
+    private static (int Checkpoints, long Bytes) Run(int views, int checkpointPuts = int.MaxValue)
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var options = new MvccOptions { CacheBytes = 8 << 20, CheckpointBytes = 4 << 20 };
@@ -52,7 +62,7 @@ public class OldReaderTests
                 Assert.Equal(put, Find(brief, put % BusyKeys));
             }
             store.Tidy();
-            if (!store.CheckpointDue)
+            if (!store.CheckpointDue && put % checkpointPuts != 0)
                 continue;
             store.Checkpoint();
             checkpoints++;

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Pages;
 /// Every page is exactly one of: reachable from the working root, free, or waiting. A freed page waits for the readers that began before it was
 /// freed. If a checkpoint contains the page, it is then evicted from memory, and also waits for the next durable checkpoint and for any backup of the
 /// last checkpoint. A young page, which was created and freed during a reader's lifetime, does not wait for that reader. Otherwise a store would grow
-/// by everything that is put during a backup.
+/// by everything that is put during a backup. If a checkpoint contains a young page, the page first waits for the next durable checkpoint.
 /// </remarks>
 internal sealed class FreeList
 {
@@ -20,6 +20,7 @@ internal sealed class FreeList
     private readonly Queue<FreedPages> _afterReaders = new();
     private readonly Queue<FreedPages> _afterCheckpoint = new();
     private readonly Queue<(FreedPages Pages, long Made)> _young = new();
+    private readonly Queue<(FreedPages Pages, long Made)> _youngInCheckpoint = new();
     private readonly List<uint> _held = [];      // unreachable pages with a write in flight
 
     public FreeList(uint firstPage, PageBitmap free)
@@ -81,25 +82,30 @@ internal sealed class FreeList
         _afterReaders.Enqueue(new FreedPages(transaction, pages.ToArray(), inCheckpoint));
     }
 
-    /// <summary>Queues freed pages that are younger than all long-running readers, and that no checkpoint contains.</summary>
+    /// <summary>Queues freed pages that are younger than all long-running readers.</summary>
     /// <param name="transaction">The committed transaction that freed the pages.</param>
     /// <param name="pages">The pages.</param>
     /// <param name="made">The transaction that made the oldest of them.</param>
-    public void AddYoung(long transaction, List<uint> pages, long made)
+    /// <param name="inCheckpoint">Whether a checkpoint may contain the pages.</param>
+    public void AddYoung(long transaction, List<uint> pages, long made, bool inCheckpoint)
     {
         if (pages.Count == 0)
             return;
         WaitingCount += pages.Count;
-        _young.Enqueue((new FreedPages(transaction, pages.ToArray(), isInCheckpoint: false), made));
+        (inCheckpoint ? _youngInCheckpoint : _young).Enqueue((new FreedPages(transaction, pages.ToArray(), inCheckpoint), made));
     }
 
-    /// <summary>Frees the young pages that no reader can reach.</summary>
+    /// <summary>Frees the young pages that neither a reader nor a checkpoint can reach.</summary>
     /// <param name="current">The newest transaction.</param>
+    /// <param name="durableTransaction">Transaction of the last durable checkpoint.</param>
     /// <param name="readers">The running readers.</param>
     /// <param name="isHeld">Whether a page has a write in flight. Such a page is freed after the write.</param>
     /// <param name="released">Receives the pages that are free now.</param>
-    public void ReclaimYoung(long current, ReaderRegistry readers, Func<uint, bool> isHeld, List<uint> released)
+    public void ReclaimYoung(long current, long durableTransaction, ReaderRegistry readers, Func<uint, bool> isHeld, List<uint> released)
     {
+        // Readers are checked second, because a backup of the last checkpoint may begin until the next one is durable.
+        while (_youngInCheckpoint.TryPeek(out (FreedPages Pages, long Made) oldest) && oldest.Pages.Transaction <= durableTransaction)
+            _young.Enqueue(_youngInCheckpoint.Dequeue());
         while (_young.TryPeek(out (FreedPages Pages, long Made) young))
         {
             // A store check registers as one transaction older than its root.
@@ -153,7 +159,7 @@ internal sealed class FreeList
             SetAll(free, freed);
         foreach (FreedPages freed in _afterCheckpoint)
             SetAll(free, freed);
-        foreach ((FreedPages freed, _) in _young)
+        foreach ((FreedPages freed, _) in _young.Concat(_youngInCheckpoint))
             SetAll(free, freed);
         foreach (uint page in _held)
             free.Set(page);

@@ -16,6 +16,8 @@ internal sealed class TransactionPages
 
     public List<uint> FreedYoung { get; } = [];
 
+    public List<uint> FreedYoungDurable { get; } = [];
+
     /// <summary>Clears the lists, and releases the memory that only a very large transaction needs.</summary>
     public void Clear()
     {
@@ -24,6 +26,7 @@ internal sealed class TransactionPages
         Clear(FreedDurable);
         Clear(FreedVolatile);
         Clear(FreedYoung);
+        Clear(FreedYoungDurable);
     }
 
     private static void Clear(List<uint> pages)

@@ -40,7 +40,10 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// <summary>Freed pages that are younger than every long-running reader, and are in no checkpoint.</summary>
     public List<uint> FreedYoung => pages.FreedYoung;
 
-    /// <summary>The transaction that made the oldest of <see cref="FreedYoung"/>.</summary>
+    /// <summary>Freed pages that are younger than every long-running reader, and that a checkpoint may contain.</summary>
+    public List<uint> FreedYoungDurable => pages.FreedYoungDurable;
+
+    /// <summary>The transaction that made the oldest of <see cref="FreedYoung"/> and <see cref="FreedYoungDurable"/>.</summary>
     public long YoungMade { get; private set; } = long.MaxValue;
 
     public PageReader Reader => store.WriterReader;
@@ -187,14 +190,14 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public void Free(uint page, long made)
     {
         bool isInCheckpoint = made <= store.FrozenTransaction;
-        if (!isInCheckpoint && made - 1 > store.LongestReader)
+        _oldPages += isInCheckpoint ? 1 : 0;
+        if (made - 1 > store.LongestReader)
         {
-            FreedYoung.Add(page);
+            (isInCheckpoint ? FreedYoungDurable : FreedYoung).Add(page);
             YoungMade = Math.Min(YoungMade, made);
             return;
         }
         (isInCheckpoint ? FreedDurable : FreedVolatile).Add(page);
-        _oldPages += isInCheckpoint ? 1 : 0;
     }
 
     /// <summary>Records that a put read a page without changing it. A replay must read that page again.</summary>
