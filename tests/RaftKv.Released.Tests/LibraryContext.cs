@@ -16,7 +16,10 @@ internal sealed class LibraryContext(string folder) : AssemblyLoadContext
         return (T)_copy.GetType(type.FullName!)!.GetMethod(method)!.Invoke(null, arguments)!;
     }
 
-    protected override Assembly? Load(AssemblyName assemblyName) => assemblyName.Name!.Split('.')[0] == "RaftKv"
-        ? LoadFromAssemblyPath(Path.GetFullPath(Path.Combine(folder, assemblyName.Name + ".dll")))
-        : null;
+    // Orleans loads the references of every assembly in the process, which include integrations that the folder does not have.
+    protected override Assembly? Load(AssemblyName assemblyName) =>
+        assemblyName.Name!.Split('.')[0] == "RaftKv" && Path.GetFullPath(Path.Combine(folder, assemblyName.Name + ".dll")) is var path
+            && (File.Exists(path) || assemblyName.Name == "RaftKv")
+            ? LoadFromAssemblyPath(path)
+            : null;
 }

@@ -11,9 +11,11 @@ internal static class Application
     /// <summary>The entries of its cache, each with its name as its value.</summary>
     public static readonly string[] Cached = ["endless", "absolute", "sliding"];
 
-    public static async Task<IHost> StartAsync(string contentRoot)
+    public static async Task<IHost> StartAsync(string contentRoot, TimeProvider? time = null)
     {
         HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = contentRoot, DisableDefaults = true });
+        if (time is not null)
+            builder.Services.AddSingleton(time);
         builder.AddRaftKv(options => options.RequestTimeout = TimeSpan.FromMinutes(1))
             .AddDistributedCache()
             .AddLiveConfiguration(builder.Configuration);
