@@ -49,7 +49,7 @@ internal sealed class StoreParts
         GivenLeaseTime = leaseTime == node.Time ? null : leaseTime;
         Leases = new StoreLeases(node, machine, Reader, Proposer, options.RequestTimeout, GivenLeaseTime);
         Expiring = new ExpiringWrites(Rules, Proposer, new SharedLeases(Leases, GivenLeaseTime ?? node.Time, node.DrawNumber));
-        Proposer.Startup = Leases.Startup;
+        Proposer.BeforeProposal = Leases.Startup.DelayAsync;
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);

@@ -30,24 +30,24 @@ public sealed class OptimisticRangeTests(Homes homes)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         foreach (int[] numbers in Enumerable.Range(0, 1000).Chunk(100))
-            await store.TransactAsync(Transactions.Transaction.Always([.. numbers.Select(n => Transactions.Operation.Put($"large/{n}", "v"))]));
+            await store.TransactAsync(Transactions.Transaction.Always([.. numbers.Select(n => Transactions.Operation.Put($"wide/{n}", "v"))]));
         Queue<Func<Task>> interference = new(
         [
-            async () => await store.PutAsync("large/new", "v"),
-            async () => await store.PutAsync("large/500", "changed"),
-            async () => await store.DeleteAsync("large/999"),
-            async () => await store.DeleteAsync("large/0"),
-            async () => await store.PutAsync("large0", "outside"),
+            async () => await store.PutAsync("wide/new", "v"),
+            async () => await store.PutAsync("wide/500", "changed"),
+            async () => await store.DeleteAsync("wide/999"),
+            async () => await store.DeleteAsync("wide/0"),
+            async () => await store.PutAsync("wide0", "outside"),
         ]);
 
         await store.TransactAsync(async transaction =>
         {
-            transaction.Put("large-count", $"{(await transaction.RangeAsync(KeyRange.Prefix("large/"))).Count}");
+            transaction.Put("wide-count", $"{(await transaction.RangeAsync(KeyRange.Prefix("wide/"))).Count}");
             await interference.Dequeue()();
         });
 
         Assert.Empty(interference);
-        Assert.Equal("999", (await store.GetAsync("large-count"))!.ValueText);
+        Assert.Equal("999", (await store.GetAsync("wide-count"))!.ValueText);
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]

@@ -100,11 +100,19 @@ public sealed class SessionWriteTests(Homes homes)
         IKeyValueStore direct = await homes.OpenAsync(Home.Server);
         await direct.Queues.EnqueueAsync("once/queue", new byte[2000]);
         RaftKvException lost = new("The response is lost.", WriteOutcome.Applied) { Error = RaftKvError.AnswerTooLarge };
-        int transactions = 0;
-        Interposed store = new(direct) { After = call => call == "Transact" && ++transactions == 2 ? throw lost : Task.CompletedTask };
+        int sinceClaim = 0;
+        Interposed store = new(direct)
+        {
+            After = async call =>
+            {
+                if (call == "Transact" && await direct.CountAsync(KeyRange.Prefix("once/queue/taken/")) == 1 && ++sinceClaim == 1)
+                    throw lost;
+            },
+        };
 
         await using QueueItem? item = await store.Queues.TakeAsync("once/queue");
 
+        Assert.Equal(1, sinceClaim);
         Assert.Equal(2000, item!.Value.Length);
         await item.CompleteAsync();
         Assert.Equal(0, await direct.CountAsync(KeyRange.Prefix("once/queue/")));

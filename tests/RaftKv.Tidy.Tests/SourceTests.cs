@@ -11,7 +11,7 @@ public sealed partial class SourceTests
     private const int FunctionLinesMax = 70;
     private const int LineLengthMax = 150;
 
-    private static readonly string[] Generated = ["[LoggerMessage", "[LibraryImport", "[JsonSerializable"];
+    private static readonly string[] Generated = ["[LoggerMessage", "[LibraryImport", "[JsonSerializable", "[GeneratedRegex"];
 
     /// <summary>Functions that may be longer. The list only shrinks.</summary>
     private static readonly string[] LongFunctions = [];

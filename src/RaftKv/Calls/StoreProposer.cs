@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Housekeeping;
-using RaftKv.Leases;
 using RaftKv.Node;
 using RaftKv.Transactions;
 
@@ -32,8 +31,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     // The total size of the large commands that are encoded and still await their results.
     private long _largeBytes;
 
-    /// <summary>Delays the first writes that read keys. It is set later, because it needs this object.</summary>
-    public StartupExpiry? Startup { get; set; }
+    /// <summary>Runs before each proposal, and may delay it. It is set after construction, because its owner needs this object.</summary>
+    public Func<StoreCommand, CancellationToken, ValueTask>? BeforeProposal { get; set; }
 
     /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
@@ -115,8 +114,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
-                if (Startup?.Delays(command) == true)
-                    await Startup.WaitAsync(cancellationToken).InPlace();
+                if (BeforeProposal?.Invoke(command, cancellationToken) is { IsCompletedSuccessfully: false } delay)
+                    await delay.InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try

@@ -15,13 +15,9 @@ internal sealed class StartupExpiry(OpeningNode node, StoreReader reader, LeaseR
 
     public bool IsDone => _isDone;
 
-    /// <summary>Whether a command must wait, because its result or effect can depend on an expired key.</summary>
-    public bool Delays(StoreCommand command) => !_isDone && command switch
-    {
-        PutCommand put => Reads(put.Operation),
-        OperationCommand run => run.Operation is not PutOperation single || Reads(single),
-        _ => false,
-    };
+    /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
+    public ValueTask DelayAsync(StoreCommand command, CancellationToken cancellationToken) =>
+        !_isDone && Reads(command) ? WaitAsync(cancellationToken) : ValueTask.CompletedTask;
 
     /// <exception cref="RaftKvException">No leader responded in time.</exception>
     public async ValueTask WaitAsync(CancellationToken cancellationToken)
@@ -47,6 +43,13 @@ internal sealed class StartupExpiry(OpeningNode node, StoreReader reader, LeaseR
 
     /// <summary>Whether a serializable read must call <see cref="WaitIfAloneAsync"/>.</summary>
     public bool DelaysLocalRead() => !node.IsOpen || (!_isDone && !_hasLocalReadWaited && IsAlone());
+
+    private static bool Reads(StoreCommand command) => command switch
+    {
+        PutCommand put => Reads(put.Operation),
+        OperationCommand run => run.Operation is not PutOperation single || Reads(single),
+        _ => false,
+    };
 
     private static bool Reads(PutOperation put) => put.ReturnPrevious || put.KeepsValue || put.KeepsLease;
 

@@ -128,12 +128,12 @@ public sealed class QueueRetryTests(Homes homes)
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
         byte[] value = new byte[new KeyValueStoreOptions().RequestBytesMax - 150];
-        await store.Queues.EnqueueAsync("large", value);
+        await store.Queues.EnqueueAsync("large-items", value);
 
         for (int attempt = 1; attempt <= 2; attempt++)
-            await (await store.Queues.TakeAsync("large", Twice))!.AbandonAsync();
+            await (await store.Queues.TakeAsync("large-items", Twice))!.AbandonAsync();
 
-        Assert.Equal(value.Length, (await store.Queues.ListDeadLettersAsync("large").SingleAsync()).Value.Length);
+        Assert.Equal(value.Length, (await store.Queues.ListDeadLettersAsync("large-items").SingleAsync()).Value.Length);
     }
 
     [Fact]
