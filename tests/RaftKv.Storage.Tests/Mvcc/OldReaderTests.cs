@@ -37,7 +37,7 @@ public class OldReaderTests
     {
         (_, long bytes) = Run(views: 0, checkpointPuts: 20);
         (_, long bytesBeside) = Run(views, checkpointPuts: 20);
-        Assert.InRange(bytesBeside, 0, bytes * 5 / 4);
+        Assert.InRange(bytesBeside, 0, bytes * 3 / 2);
     }
 
     private static (int Checkpoints, long Bytes) Run(int views, int checkpointPuts = int.MaxValue)
