@@ -8,7 +8,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>Fills the shelves and writes invoices, on one replica at a time. When that one dies, another goes on where it was.</summary>
+/// <summary>Stocks the shelves and writes invoices, on one replica at a time. If that replica dies, another one resumes the work.</summary>
 internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSettings> settings, ILogger<BackOffice> log)
     : LeaderBackgroundService(store)
 {
@@ -20,8 +20,8 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// The job has a new holder this long after the old one died, and an election later if that one led the cluster too. An election costs the turn,
-    /// as it takes longer than this; the next holder goes on where the job was.
+    /// Another replica takes over this long after the holder dies, plus one Raft election if the holder also led the cluster. A Raft election takes
+    /// longer than this, so the holder loses its leadership in one. The next holder resumes the work.
     /// </summary>
     protected override TimeSpan TimeToLive => TimeSpan.FromMilliseconds(500);
 
@@ -36,7 +36,7 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
             }
             catch (RaftKvException failed)
             {
-                // Nobody leads the cluster for a moment. What was not done is found again; what was done is not done twice.
+                // The cluster briefly has no leader. The retry finds the unfinished work, and does not repeat finished work.
                 log.LogInformation(failed, "The back office will retry shortly.");
                 await Task.Delay(Pause, stoppingToken);
             }

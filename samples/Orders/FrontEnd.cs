@@ -7,12 +7,12 @@ using RaftKv.Hosting;
 namespace RaftKv.Samples.Orders;
 
 /// <summary>
-/// The same shop in an application that is no member: it has no state, so there may be any number of it. What serves customers is written once,
-/// against <see cref="IKeyValueStore"/>.
+/// The same shop in an application that is not a cluster member. It is stateless, so any number of instances can run. The code that serves customers
+/// is shared with the replicas, because it depends only on <see cref="IKeyValueStore"/>.
 /// </summary>
 internal static class FrontEnd
 {
-    /// <summary>The setting that makes the program a front end: where the replicas are.</summary>
+    /// <summary>The setting with the replicas' addresses. If it is set, the program runs as a front end.</summary>
     public const string Replicas = "RaftKv:Client:EndPoints";
 
     public static WebApplication Build(WebApplicationBuilder builder)

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>Runs three replicas and a front end as processes of this machine, and starts one again that died, as an orchestrator would.</summary>
+/// <summary>Runs three replicas and a front end as local processes, and restarts any that dies, as an orchestrator would.</summary>
 internal sealed class Launcher(IConfiguration configuration) : IDisposable
 {
     private const int Replicas = 3;
@@ -13,7 +13,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
     // The exit codes of a process that was killed, on Unix and on Windows.
     private static readonly int[] Killed = [128 + 9, -1];
 
-    // One that ends by itself sooner has something in its way that a new start does not remove.
+    // A process that exits sooner than this has a problem that a restart will not fix.
     private static readonly TimeSpan LifeMin = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan StopPatience = TimeSpan.FromSeconds(15);
 
@@ -66,7 +66,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
         }
         catch (OperationCanceledException)
         {
-            // It was closed before it was open.
+            // The launcher was stopped before the shop was ready.
         }
     }
 
@@ -110,7 +110,7 @@ internal sealed class Launcher(IConfiguration configuration) : IDisposable
 
     private static Process Start(string[] settings)
     {
-        // The process reads its input only to learn that this one has ended, however it did.
+        // The child reads its standard input only to detect that the launcher has exited or was killed.
         ProcessStartInfo start = new(Environment.ProcessPath!) { RedirectStandardInput = true };
         if (Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet")
             start.ArgumentList.Add(Path.Combine(AppContext.BaseDirectory, "Orders.dll"));

@@ -3,7 +3,9 @@ using RaftKv.Node;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>Finds the replicas in a file with an address on each line, as tools like consul-template write it. With DNS, Peers is enough.</summary>
+/// <summary>
+/// Discovers the replicas from a file with one address per line, as tools like consul-template write it. With DNS, Peers is enough.
+/// </summary>
 internal sealed class PeersFile(string path) : IPeerSource
 {
     /// <summary>The setting that names the file.</summary>

@@ -4,9 +4,8 @@ using Microsoft.Extensions.Configuration;
 namespace RaftKv.Samples.Orders;
 
 /// <summary>
-/// A small shop whose three replicas keep their state themselves, with a front end that has none. Without arguments the program starts all of them on
-/// this machine; with <c>--RaftKv:Peers</c> it is a replica, with <c>--RaftKv:Client:EndPoints</c> a front end, as it would be in
-/// production.
+/// A small shop whose three replicas embed the store, with a stateless front end. Without arguments, the program starts all of them on this machine.
+/// As in production, <c>--RaftKv:Peers</c> makes it a replica, and <c>--RaftKv:Client:EndPoints</c> a front end.
 /// </summary>
 internal static class Program
 {

@@ -5,18 +5,18 @@ using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>A port for other machines, as in a pod. It has the shop and the probes; the console and the etcd API stay on loopback.</summary>
+/// <summary>A port for other machines, as in a pod. It serves the shop and the probes; the console and the etcd API stay on loopback.</summary>
 internal sealed class PublicPort(int port, string[] localNames)
 {
     private static readonly string[] Paths = ["/", "/shop.js", "/shop", "/orders", "/ready", "/live"];
 
-    /// <summary>Listens there if the setting <c>PublicPort</c> is given; else null.</summary>
+    /// <summary>Listens on the port in the setting <c>PublicPort</c>. Returns null if that is not set.</summary>
     public static PublicPort? Listen(WebApplicationBuilder builder)
     {
         if (builder.Configuration.GetValue<int?>("PublicPort") is not { } port)
             return null;
         PublicPort open = new(port, builder.Configuration["AllowedHosts"]!.Split(';'));
-        // Customers and probes come under any name, so the names are checked for the other paths only.
+        // Customers and probes may use any host name, so the name is checked only for the other paths.
         builder.Configuration["AllowedHosts"] = "*";
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenAnyIP(port));
         return open;

@@ -11,7 +11,7 @@ using RaftKv.WebConsole;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>One replica: an ASP.NET Core application that has its state within itself.</summary>
+/// <summary>One replica: an ASP.NET Core application with an embedded store.</summary>
 internal static class Replica
 {
     public static WebApplication Build(WebApplicationBuilder builder)
@@ -24,7 +24,7 @@ internal static class Replica
         builder.Services.AddHealthChecks().AddRaftKv();
         builder.Services.AddHostedService<BackOffice>();
         builder.AddShop();
-        // Applications that are no members reach the store where browsers reach the console. Pages of other sites could send JSON, but no gRPC.
+        // Clients reach the store on the console's port. The JSON gateway is off, because pages of other sites could send JSON, but not gRPC.
         builder.Services.AddEtcdApi(static api => api.ServesJson = false);
         IPEndPoint address = new(IPAddress.Loopback, builder.Configuration.GetValue<int>("Port"));
         builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));

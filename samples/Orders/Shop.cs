@@ -5,7 +5,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>Takes orders. Everything it knows is in the store, so any replica serves any customer.</summary>
+/// <summary>Takes orders. All its state is in the store, so any replica can serve any customer.</summary>
 internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> settings)
 {
     public const string Orders = "orders/";
@@ -16,13 +16,13 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
 
     private const string Shelf = "stock/";
 
-    // A replica that dies while it holds a shelf keeps the others waiting for as long.
+    // If a replica dies while it holds a shelf's lock, the others wait this long.
     private static readonly LockOptions Briefly = new() { TimeToLive = TimeSpan.FromSeconds(2) };
 
-    /// <summary>The key under which the stock of an item lies.</summary>
+    /// <summary>The key of an item's stock.</summary>
     public static string ShelfOf(string item) => Shelf + item;
 
-    /// <summary>Takes an order, or finds it taken; null when there is not enough.</summary>
+    /// <summary>Places an order, or returns the existing order with the same ID. Returns null if the stock is too low.</summary>
     public async Task<Order?> PlaceAsync(OrderRequest request, CancellationToken cancellationToken)
     {
         if (request.Quantity < 1 || !IsName(request.Id) || !IsName(request.Item))
@@ -40,7 +40,7 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
             return null;
 
         Order order = new(request.Id, request.Item, request.Quantity);
-        // All or nothing, and nothing at all if the lock was lost meanwhile.
+        // The writes are atomic, and are rejected if the lock has been lost.
         await shelf.TransactAsync(
             Transaction.Always(
                 Operation.Put(ShelfOf(request.Item), left.ToString(CultureInfo.InvariantCulture)),
@@ -50,7 +50,7 @@ internal sealed class Shop(IKeyValueStore store, IOptionsMonitor<ShopSettings> s
         return order;
     }
 
-    /// <summary>What there is, and all that was sold.</summary>
+    /// <summary>Reads the stock, the orders and the invoices.</summary>
     public async Task<ShopView> ShowAsync(CancellationToken cancellationToken)
     {
         TransactionResult found = await store.TransactAsync(

@@ -7,12 +7,12 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftKv.Samples.Orders;
 
-/// <summary>What customers see, wherever the store is.</summary>
+/// <summary>The customer-facing endpoints, shared by the replicas and the front end.</summary>
 internal static class ShopPages
 {
     public static void AddShop(this WebApplicationBuilder builder)
     {
-        // The console may write here because nobody but this machine's users gets to it; a page elsewhere cannot by another name for this address.
+        // The console allows writes, so only local users may reach it. The host check stops other sites from reaching it by DNS rebinding.
         builder.Configuration["AllowedHosts"] = "127.0.0.1;localhost";
         builder.Logging.SetMinimumLevel(LogLevel.Warning);
         builder.Services.Configure<ShopSettings>(builder.Configuration.GetSection("Shop"));
@@ -33,7 +33,7 @@ internal static class ShopPages
             StopWithInput(app.Lifetime);
     }
 
-    // Whoever gets 503 asks again with the same id: there will be one order.
+    // A client that gets 503 can retry with the same ID, and still creates only one order.
     public static async Task<IResult> AnswerAsync(Func<Task<IResult>> answer)
     {
         try

@@ -5,6 +5,6 @@ internal sealed class ShopSettings
 {
     public string Title { get; set; } = "Tea and coffee";
 
-    /// <summary>Taken off every invoice, in per cent.</summary>
+    /// <summary>The discount on every invoice, in percent.</summary>
     public int Discount { get; set; }
 }
