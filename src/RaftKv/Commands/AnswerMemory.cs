@@ -1,23 +1,21 @@
 namespace RaftKv.Commands;
 
-/// <summary>
-/// Memory for answers that are read once and soon: small ones lie side by side in an array, which the last of them keeps. Not thread-safe.
-/// </summary>
+/// <summary>Allocates short-lived responses. Small ones share an array, which stays alive as long as any of them does. Not thread-safe.</summary>
 internal sealed class AnswerMemory
 {
-    /// <summary>Longer answers get an array each.</summary>
+    /// <summary>Larger responses get an array of their own.</summary>
     public const int AnswerBytesMax = 128;
 
-    // What one answer that nobody takes can keep alive.
+    // Bounds the memory that one unread response can keep alive.
     private const int ArrayBytes = 2048;
 
     private byte[] _array = [];
     private int _used;
 
-    /// <summary>Counts and writes the answers, one after the other.</summary>
+    /// <summary>The writer that is reused to measure and write each response.</summary>
     public WireWriter Writer { get; } = new();
 
-    /// <summary>Makes room for the answer that was counted.</summary>
+    /// <summary>Reserves space for the response that the writer has measured.</summary>
     public void Begin(WireWriter counted)
     {
         if (_used + counted.Length > _array.Length)
@@ -25,7 +23,7 @@ internal sealed class AnswerMemory
         counted.Begin(_array, _used);
     }
 
-    /// <summary>The answer that was written.</summary>
+    /// <summary>Returns the response that was written.</summary>
     public ReadOnlyMemory<byte> End(WireWriter written)
     {
         ReadOnlyMemory<byte> answer = written.Detach();

@@ -3,14 +3,17 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Commands;
 
-/// <summary>One entry of the stream that files of changes hold and restores send through the log (docs/format.md). It refers to its source.</summary>
+/// <summary>
+/// One entry of the stream that incremental backups contain and restores send through the log (docs/format.md). Its byte fields are slices of the
+/// source.
+/// </summary>
 internal readonly struct BackupEntry
 {
     public const int LengthBytes = 4;
 
     private const int RecordNameBytesMax = 127;
 
-    // Above the largest request.
+    // Larger than the largest request.
     private const int BytesMax = 64 << 20;
 
     public BackupEntryKind Kind { get; private init; }
@@ -26,7 +29,7 @@ internal readonly struct BackupEntry
 
     public long Lease { get; private init; }
 
-    /// <summary>Of a lease, in milliseconds.</summary>
+    /// <summary>A lease's time to live, in milliseconds.</summary>
     public long TimeToLive { get; private init; }
 
     private long CreateRevision { get; init; }
@@ -38,8 +41,8 @@ internal readonly struct BackupEntry
         Key = Key.Span, Value = Value.Span, Revision = Revision, Order = Order, CreateRevision = CreateRevision, Version = Version, Lease = Lease,
     };
 
-    /// <summary>Takes the first entry off some bytes; false when they hold no whole one.</summary>
-    /// <exception cref="InvalidDataException">They begin with something that is no entry.</exception>
+    /// <summary>Reads the first entry and advances the source. Returns false if the source has no complete entry.</summary>
+    /// <exception cref="InvalidDataException">The source does not begin with a valid entry.</exception>
     public static bool TryTake(ref ReadOnlyMemory<byte> source, out BackupEntry entry)
     {
         entry = default;

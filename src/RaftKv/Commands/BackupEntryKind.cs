@@ -1,23 +1,23 @@
 namespace RaftKv.Commands;
 
-/// <summary>What a <see cref="BackupEntry"/> says. The numbers are stored.</summary>
+/// <summary>The kind of a <see cref="BackupEntry"/>. The numbers are part of the stored format.</summary>
 internal enum BackupEntryKind : byte
 {
     /// <summary>A version of a key, or its deletion.</summary>
     Version = 1,
 
-    /// <summary>All leases follow, in place of those before.</summary>
+    /// <summary>Starts a complete list of leases, which replaces the previous one.</summary>
     Leases = 2,
 
     /// <summary>A lease.</summary>
     Lease = 3,
 
-    /// <summary>All records follow, in place of those before.</summary>
+    /// <summary>Starts a complete list of records, which replaces the previous one.</summary>
     Records = 4,
 
     /// <summary>A record.</summary>
     Record = 5,
 
-    /// <summary>The last entry, with the revision that the store has then.</summary>
+    /// <summary>The last entry. It has the store's final revision.</summary>
     End = 6,
 }

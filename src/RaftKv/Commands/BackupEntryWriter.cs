@@ -4,13 +4,13 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Commands;
 
-/// <summary>Collects <see cref="BackupEntry"/> after entry as bytes.</summary>
+/// <summary>Encodes a sequence of <see cref="BackupEntry"/> values.</summary>
 internal sealed class BackupEntryWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new();
     private readonly WireWriter _fields = new();
 
-    /// <summary>What was written since <see cref="Clear"/>.</summary>
+    /// <summary>The bytes written since <see cref="Clear"/>.</summary>
     public ReadOnlyMemory<byte> Written => _bytes.WrittenMemory;
 
     public void Clear() => _bytes.ResetWrittenCount();
@@ -23,7 +23,7 @@ internal sealed class BackupEntryWriter
         Add();
     }
 
-    /// <summary>An entry that has nothing but its kind.</summary>
+    /// <summary>Writes an entry that has only a kind.</summary>
     public void Mark(BackupEntryKind kind) => Add(kind, static _ => { });
 
     public void Lease(long id, long timeToLive) => Add(BackupEntryKind.Lease, fields =>

@@ -11,23 +11,22 @@ using RaftKv.Transactions;
 namespace RaftKv.Commands;
 
 /// <summary>
-/// Commands as bytes of a log entry. The first byte is the lowest format (<see cref="MachineFormat"/>) that has all that the command
-/// uses. A reader refuses what is newer than the format that is active, for members of older builds know nothing of it.
+/// Encodes commands as log entries. The first byte is the lowest <see cref="MachineFormat"/> that supports everything the command uses. Decoding
+/// rejects a command that is newer than the active format, because members of older builds could not apply it.
 /// </summary>
 /// <remarks>
-/// After the format comes one tagged command. A new one takes the next tag, and <see cref="Since"/> says from which format on; what there
-/// is keeps its form. Keys, values and counts carry their length in front. Reading never throws and never allocates more than a small
-/// multiple of the bytes it was given.
+/// One tagged command follows the format. A new command takes the next tag, and <see cref="Since"/> gives its first format. Existing encodings never
+/// change. Keys, values and lists are length-prefixed. Decoding never throws, and allocates at most a small multiple of the input size.
 /// </remarks>
 internal static class CommandCodec
 {
-    /// <summary>A transaction inside a transaction inside ... at most this deep; a little more than the largest allowed budget can nest.</summary>
+    /// <summary>The maximum nesting depth of transactions. It is slightly more than the largest allowed operation limit permits.</summary>
     public const int DepthMax = 256;
 
-    /// <summary>Most comparisons or operations in one list; far above every configurable limit.</summary>
+    /// <summary>The maximum number of comparisons or operations in one list. It is far above every configurable limit.</summary>
     public const int ListMax = 1 << 16;
 
-    /// <summary>Room made for a list before its items have been seen: a count alone must not ask for much memory.</summary>
+    /// <summary>The maximum initial capacity of a decoded list, so that a forged count cannot cause a large allocation.</summary>
     public const int TrustedCapacity = 16;
 
     private const byte PutTag = 1;
@@ -53,7 +52,7 @@ internal static class CommandCodec
     private const byte CountOnlyFlag = 2;
     private const byte DescendingFlag = 4;
 
-    /// <summary>The format that brought a tag.</summary>
+    /// <summary>The format that introduced a tag.</summary>
     private static byte Since(byte tag) => tag switch
     {
         <= CompactTag => MachineFormat.First,
@@ -62,13 +61,13 @@ internal static class CommandCodec
         _ => MachineFormat.Sixth,
     };
 
-    /// <summary>Counts the bytes of a command, which is then written by <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
+    /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
     public static void Measure(StoreCommand command, WireWriter writer, in SessionStamp stamp = default) => WriteCommand(writer, command, stamp);
 
     /// <summary>Writes a command.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="measured">What <see cref="Measure"/> counted its bytes with.</param>
-    /// <param name="stamp">Its place in a session, as it was measured with.</param>
+    /// <param name="measured">The writer that was passed to <see cref="Measure"/>.</param>
+    /// <param name="stamp">The session stamp that was passed to <see cref="Measure"/>.</param>
     public static ReadOnlyMemory<byte> Write(StoreCommand command, WireWriter measured, in SessionStamp stamp = default)
     {
         measured.Begin();
@@ -83,16 +82,16 @@ internal static class CommandCodec
         return Write(command, writer, stamp);
     }
 
-    /// <summary>Reads a command, whatever its place in a session.</summary>
+    /// <summary>Reads a command and ignores its session stamp.</summary>
     /// <inheritdoc cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out SessionStamp)"/>
     public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command) =>
         TryRead(source, format, out command, out _);
 
     /// <summary>Reads a command.</summary>
-    /// <param name="source">Its bytes; the command refers to them.</param>
-    /// <param name="format">The machine's format that is active where the command stands.</param>
-    /// <param name="command">The command; null unless all of it is known in that format.</param>
-    /// <param name="stamp">Its place in a session; of session 0 when it has none.</param>
+    /// <param name="source">The encoded command. The decoded command refers to this memory.</param>
+    /// <param name="format">The machine format that is active at the command's log entry.</param>
+    /// <param name="command">The command, or null if any part of it is invalid in that format.</param>
+    /// <param name="stamp">The session stamp. Its session is 0 if the command has none.</param>
     public static OperationStatus TryRead(ReadOnlyMemory<byte> source, int format, out StoreCommand? command, out SessionStamp stamp)
     {
         WireReader reader = new(source);
@@ -106,8 +105,8 @@ internal static class CommandCodec
     }
 
     /// <summary>
-    /// Reads a put that keeps nothing, hangs on no lease and returns nothing but its revision, as most commands are, without an object for it.
-    /// False for everything else, which <see cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out SessionStamp)"/> is to look at.
+    /// Reads a plain put, the most common command, without allocating. A plain put has no lease, keeps nothing of the old pair and returns only its
+    /// revision. Returns false for other commands, which need <see cref="TryRead(ReadOnlyMemory{byte}, int, out StoreCommand?, out SessionStamp)"/>.
     /// </summary>
     public static bool TryReadPut(
         ReadOnlyMemory<byte> source, int format, out SessionStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
@@ -120,14 +119,14 @@ internal static class CommandCodec
         return reader.Complete;
     }
 
-    /// <summary>Whether the bytes begin as a <see cref="CompactCommand"/> does.</summary>
+    /// <summary>Whether the bytes begin with the tag of a <see cref="CompactCommand"/>.</summary>
     public static bool IsCompaction(ReadOnlyMemory<byte> source, int format)
     {
         WireReader reader = new(source);
         return ReadStart(ref reader, format, out _) == CompactTag;
     }
 
-    // The first command's tag; zero, which is no tag, when the format is not one that is active.
+    // Returns the command's tag, or the invalid tag 0 if the command's format is not active.
     private static byte ReadStart(ref WireReader reader, int format, out SessionStamp stamp)
     {
         stamp = default;
@@ -163,7 +162,7 @@ internal static class CommandCodec
         writer.Byte(tag);
     }
 
-    // Zero, which is no tag, for one that the command's format does not have.
+    // Returns the invalid tag 0 if the command's format does not have the tag.
     private static byte ReadTag(ref WireReader reader)
     {
         byte tag = reader.Byte();
@@ -403,7 +402,7 @@ internal static class CommandCodec
         return new RangeOperation(range, options);
     }
 
-    // A version is one more than it is; 0 stands for any.
+    // The expected version is encoded plus one, so that 0 can mean any version.
     private static void WriteChanges(WireWriter writer, IReadOnlyList<RecordChange> changes)
     {
         writer.Varint(changes.Count);

@@ -2,8 +2,8 @@ using RaftKv.Machine;
 
 namespace RaftKv.Commands;
 
-/// <summary>A blob as it is to be.</summary>
-/// <param name="Name">Its name: see <see cref="BlobNames"/>.</param>
-/// <param name="Value">What it holds.</param>
-/// <param name="IsDeletion">Whether there is to be none.</param>
+/// <summary>A blob to write or delete.</summary>
+/// <param name="Name">The blob's name; see <see cref="BlobNames"/>.</param>
+/// <param name="Value">The blob's content.</param>
+/// <param name="IsDeletion">Whether to delete the blob.</param>
 internal readonly record struct PlacedBlob(ReadOnlyMemory<byte> Name, ReadOnlyMemory<byte> Value, bool IsDeletion = false);

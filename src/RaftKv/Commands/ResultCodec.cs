@@ -4,8 +4,8 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Commands;
 
-/// <summary>Results of commands as bytes, from the state machine back to whoever proposed the command.</summary>
-/// <remarks>Versioned and validated as commands are (<see cref="CommandCodec"/>).</remarks>
+/// <summary>Encodes the result of a command, for its way from the state machine back to the proposer.</summary>
+/// <remarks>Results are versioned and validated like commands (<see cref="CommandCodec"/>).</remarks>
 internal static class ResultCodec
 {
     public const byte Version = 1;
@@ -25,7 +25,7 @@ internal static class ResultCodec
         return writer.Detach();
     }
 
-    /// <summary>As <see cref="Write(in StoreResult)"/>, with small answers side by side in one array.</summary>
+    /// <summary>Like <see cref="Write(in StoreResult)"/>, but small results share an array.</summary>
     public static ReadOnlyMemory<byte> Write(in StoreResult result, AnswerMemory memory)
     {
         WireWriter writer = memory.Writer;

@@ -2,16 +2,16 @@ using RaftKv.Machine;
 
 namespace RaftKv.Commands;
 
-/// <summary>Tells one write from all others, so that it is applied once however often it is tried.</summary>
+/// <summary>Identifies a write, so that it is applied only once even if it is retried.</summary>
 /// <param name="Session">The session; 0 for a write without one.</param>
-/// <param name="Slot">Its place among the writes that are under way in the session.</param>
-/// <param name="Sequence">How many have had that place, this one included.</param>
-/// <param name="IsNew">Whether it creates the session if the members do not know it.</param>
+/// <param name="Slot">The write's slot in the session. Each write in flight has its own.</param>
+/// <param name="Sequence">The number of writes that have used the slot, including this one.</param>
+/// <param name="IsNew">Whether the write creates the session if it does not exist.</param>
 internal readonly record struct SessionStamp(long Session, int Slot, long Sequence, bool IsNew)
 {
-    /// <summary>What it takes in a command at most.</summary>
+    /// <summary>The maximum size of a stamp in a command.</summary>
     public const int BytesMax = 24;
 
-    /// <summary>Most writes under way in one session; far above what a member takes at a time.</summary>
+    /// <summary>The maximum number of writes in flight in one session. It is far above what a member accepts at a time.</summary>
     public const int SlotsMax = 1 << 17;
 }

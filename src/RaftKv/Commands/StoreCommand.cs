@@ -5,24 +5,24 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Commands;
 
-/// <summary>What a log entry asks of the store. The family is closed.</summary>
+/// <summary>A command in the log. All subclasses are in this file.</summary>
 internal abstract class StoreCommand
 {
     private protected StoreCommand()
     {
     }
 
-    /// <summary>Whether it may make the store larger for long: refused while an alarm is on.</summary>
+    /// <summary>Whether the command can permanently grow the store. Such commands are rejected while an alarm is active.</summary>
     public virtual bool TakesRoom => false;
 
-    /// <summary>Called when the command was answered and whoever sent it looks at it no more.</summary>
+    /// <summary>Called when the command has its response and the sender no longer uses it.</summary>
     public virtual void Answered()
     {
-        // Most are left to the collector.
+        // Most commands are not pooled.
     }
 }
 
-/// <summary>Runs a put that is sent by itself, as most are; the object serves the next one.</summary>
+/// <summary>Runs a put outside a transaction. This is the most common command, so instances are pooled.</summary>
 internal sealed class PutCommand : StoreCommand
 {
     public PutOperation Operation { get; } = new(default, default, PutOptions.Default);
@@ -51,15 +51,15 @@ internal sealed class OperationCommand(Operation operation) : StoreCommand
     public override bool TakesRoom => operation.Puts;
 }
 
-/// <summary>Gives up history before a revision.</summary>
+/// <summary>Removes the history before a revision.</summary>
 internal sealed class CompactCommand(long revision) : StoreCommand
 {
     public long Revision => revision;
 }
 
 /// <summary>Grants a lease.</summary>
-/// <param name="lease">Its id.</param>
-/// <param name="timeToLive">How long it lives without being kept alive, in milliseconds.</param>
+/// <param name="lease">The lease ID.</param>
+/// <param name="timeToLive">How long the lease lasts without a keep-alive, in milliseconds.</param>
 internal sealed class GrantLeaseCommand(long lease, long timeToLive) : StoreCommand
 {
     public long Lease => lease;
@@ -69,7 +69,7 @@ internal sealed class GrantLeaseCommand(long lease, long timeToLive) : StoreComm
     public override bool TakesRoom => true;
 }
 
-/// <summary>Ends a lease, and deletes its keys.</summary>
+/// <summary>Revokes a lease, and deletes its keys.</summary>
 internal sealed class RevokeLeaseCommand(long lease) : StoreCommand
 {
     public long Lease => lease;
@@ -88,22 +88,22 @@ internal sealed class ReadLeasesCommand(long term, IReadOnlyList<LeaseReading> r
     public IReadOnlyList<LeaseReading> Readings => readings;
 }
 
-/// <summary>Changes records, all or none.</summary>
+/// <summary>Changes records atomically.</summary>
 internal sealed class ChangeRecordsCommand(IReadOnlyList<RecordChange> changes) : StoreCommand
 {
     public IReadOnlyList<RecordChange> Changes => changes;
 }
 
-/// <summary>Puts blobs as they are, or deletes those without a value: what the end of a former log did to leases and records.</summary>
-/// <remarks>It stands only where a cluster was founded with such a log, in which no build has a part that does not know it.</remarks>
+/// <summary>Writes or deletes raw blobs, to replay what the last entries of a former log did to leases and records.</summary>
+/// <remarks>It occurs only in clusters that were bootstrapped from such a log. Every build that can join such a cluster supports it.</remarks>
 internal sealed class PlaceBlobsCommand(IReadOnlyList<PlacedBlob> blobs) : StoreCommand
 {
     public IReadOnlyList<PlacedBlob> Blobs => blobs;
 }
 
-/// <summary>Turns an alarm on or off.</summary>
+/// <summary>Raises or clears an alarm.</summary>
 /// <param name="alarm">The alarm.</param>
-/// <param name="isOver">Whether it is over.</param>
+/// <param name="isOver">Whether to clear the alarm.</param>
 internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool isOver) : StoreCommand
 {
     public StoreAlarm Alarm => alarm;
@@ -112,9 +112,9 @@ internal sealed class ChangeAlarmCommand(StoreAlarm alarm, bool isOver) : StoreC
 }
 
 /// <summary>Adds a piece of a backup to a store that has never held a key.</summary>
-/// <param name="source">Names what is restored; the same in all pieces.</param>
-/// <param name="offset">How many bytes came before.</param>
-/// <param name="piece">The next bytes of a stream of <see cref="BackupEntry"/>, cut anywhere.</param>
+/// <param name="source">Identifies the backup. It is the same in all pieces.</param>
+/// <param name="offset">The piece's offset in the stream.</param>
+/// <param name="piece">The next bytes of a stream of <see cref="BackupEntry"/> values. A piece may end inside an entry.</param>
 internal sealed class LoadCommand(ReadOnlyMemory<byte> source, long offset, ReadOnlyMemory<byte> piece) : StoreCommand
 {
     public ReadOnlyMemory<byte> Source => source;

@@ -3,10 +3,10 @@ using System.Buffers.Binary;
 namespace RaftKv.Commands;
 
 /// <summary>
-/// Takes fields off bytes that nobody vouches for. Nothing throws: a field that is not there, or not possible, makes the reader
-/// fail for good, and everything taken afterwards is empty.
+/// Reads fields from untrusted bytes, and never throws. A missing or invalid field sets <see cref="Failed"/> permanently, and all later reads return
+/// empty values.
 /// </summary>
-/// <remarks>Byte fields are slices of the source, which the caller leaves unchanged for as long as they are used.</remarks>
+/// <remarks>Byte fields are slices of the source, so the caller must not change the source while they are in use.</remarks>
 internal struct WireReader(ReadOnlyMemory<byte> source)
 {
     private readonly ReadOnlyMemory<byte> _source = source;
@@ -14,12 +14,12 @@ internal struct WireReader(ReadOnlyMemory<byte> source)
 
     public bool Failed { get; private set; }
 
-    /// <summary>The format that the source is written in, for whoever reads it.</summary>
+    /// <summary>The source's format. The decoder sets it for its own use.</summary>
     public int Format { get; set; }
 
     public readonly int Remaining => Failed ? 0 : _source.Length - _position;
 
-    /// <summary>Whether everything was taken and nothing failed.</summary>
+    /// <summary>Whether all bytes were read without an error.</summary>
     public readonly bool Complete => !Failed && _position == _source.Length;
 
     public void Fail() => Failed = true;
@@ -42,7 +42,7 @@ internal struct WireReader(ReadOnlyMemory<byte> source)
         return value == 1;
     }
 
-    /// <summary>A number from 0 up to <paramref name="max"/>.</summary>
+    /// <summary>Reads a number from 0 to <paramref name="max"/>.</summary>
     public long Varint(long max)
     {
         ReadOnlySpan<byte> rest = _source.Span[_position..];
@@ -87,6 +87,6 @@ internal struct WireReader(ReadOnlyMemory<byte> source)
         return value;
     }
 
-    /// <summary>A number of items that each take at least one byte, so that no count asks for more memory than was sent.</summary>
+    /// <summary>Reads a count of items. Each item takes at least one byte, so a count above the remaining bytes is invalid.</summary>
     public int Count(int max) => (int)Varint(Math.Min(max, Remaining));
 }

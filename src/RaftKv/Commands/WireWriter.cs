@@ -3,22 +3,22 @@ using System.Buffers.Binary;
 namespace RaftKv.Commands;
 
 /// <summary>
-/// Writes fixed and variable-length fields into one array: all fields are written twice, and the first time, before <see cref="Begin()"/>, they are
-/// only counted.
+/// Writes fixed and variable-length fields into one array. The caller writes all fields twice. The first pass, before <see cref="Begin()"/>, only
+/// measures them.
 /// </summary>
 internal sealed class WireWriter
 {
     private byte[]? _buffer;
 
-    // What it wrote before, to be written over.
+    // The previous buffer, kept for reuse.
     private byte[] _used = [];
     private long _counted;
 
-    // Where in the array its bytes begin.
+    // The offset of this writer's bytes in the array.
     private int _start;
     private bool _isShared;
 
-    /// <summary>Writes fields, which are written twice.</summary>
+    /// <summary>Runs both passes, and returns the bytes.</summary>
     public static ReadOnlyMemory<byte> Write(Action<WireWriter> fields)
     {
         WireWriter writer = new();
@@ -28,25 +28,25 @@ internal sealed class WireWriter
         return writer.Detach();
     }
 
-    /// <summary>Bytes of the fields so far.</summary>
+    /// <summary>The number of bytes measured or written so far.</summary>
     public long Length { get; private set; }
 
-    /// <summary>Makes room for what was counted, which is to be written once more.</summary>
-    /// <exception cref="OverflowException">No array is that long.</exception>
+    /// <summary>Provides a buffer of the measured size, and starts the second pass.</summary>
+    /// <exception cref="OverflowException">The size exceeds the maximum length of an array.</exception>
     public void Begin()
     {
         _buffer = _used.Length >= Length ? _used : GC.AllocateUninitializedArray<byte>(checked((int)Length));
         (_counted, Length, _start) = (Length, 0, 0);
     }
 
-    /// <summary>As <see cref="Begin()"/>, in an array that others have a part of: it is not used again.</summary>
+    /// <summary>Like <see cref="Begin()"/>, but writes into a part of a shared array, which is never reused.</summary>
     public void Begin(byte[] shared, int start)
     {
         (_buffer, _isShared) = (shared, true);
         (_counted, Length, _start) = (Length, 0, start);
     }
 
-    /// <summary>Begins anew: what was written is read by nobody any more, and its memory is used again.</summary>
+    /// <summary>Resets the writer and reuses its buffer. The bytes written earlier must no longer be in use.</summary>
     public void Reuse()
     {
         if (_buffer is not null && !_isShared)
@@ -61,7 +61,7 @@ internal sealed class WireWriter
         Length++;
     }
 
-    /// <summary>Makes the first byte at least as high as a value.</summary>
+    /// <summary>Raises the first byte to at least the given value.</summary>
     public void RaiseFirst(byte value)
     {
         if (_buffer is not null)
@@ -70,7 +70,7 @@ internal sealed class WireWriter
 
     public void Flag(bool value) => Byte(value ? (byte)1 : (byte)0);
 
-    /// <summary>A non-negative number, seven bits a byte, low bits first.</summary>
+    /// <summary>Writes a non-negative number with seven bits per byte, low bits first.</summary>
     public void Varint(long value)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(value);
@@ -85,7 +85,7 @@ internal sealed class WireWriter
         Length += long.Log2(value) / 7 + 1;
     }
 
-    /// <summary>Any number, in eight bytes.</summary>
+    /// <summary>Writes a number in eight bytes.</summary>
     public void Fixed(long value)
     {
         if (_buffer is not null)
@@ -93,7 +93,7 @@ internal sealed class WireWriter
         Length += 8;
     }
 
-    /// <summary>A lease's id, which is any number, or 0 for none, which takes one byte.</summary>
+    /// <summary>Writes a lease ID. The ID 0, which means no lease, takes only one byte.</summary>
     public void Lease(long id)
     {
         Flag(id != 0);
@@ -109,7 +109,7 @@ internal sealed class WireWriter
         Length += value.Length;
     }
 
-    /// <summary>What was written; the writer must not be used afterwards, unless by <see cref="Reuse"/>.</summary>
+    /// <summary>Returns the written bytes. Call <see cref="Reuse"/> before using the writer again.</summary>
     public ReadOnlyMemory<byte> Detach()
     {
         Invariant.Check(_buffer is not null && Length == _counted);

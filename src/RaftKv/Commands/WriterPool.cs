@@ -1,25 +1,25 @@
 namespace RaftKv.Commands;
 
-/// <summary>Writers for commands, whose memory is used again. Thread-safe.</summary>
+/// <summary>A pool of command writers and their buffers. Thread-safe.</summary>
 internal sealed class WriterPool
 {
-    // One for each write under way, up to 4 MiB in all.
+    // One for each write in flight, up to 4 MiB in total.
     private const int WritersMax = 1024;
 
-    // Longer commands cost more to write than their memory does.
+    // For larger commands, the allocation is cheap compared with the write.
     private const int KeptBytesMax = 4096;
 
     private readonly Lock _lock = new();
     private readonly Stack<WireWriter> _writers = new();
 
-    /// <summary>Lends a writer. Whoever never gives it back costs an allocation and nothing else.</summary>
+    /// <summary>Rents a writer. Failing to return it only costs an allocation.</summary>
     public WireWriter Take()
     {
         lock (_lock)
             return _writers.TryPop(out WireWriter? writer) ? writer : new WireWriter();
     }
 
-    /// <summary>Nobody reads what it has written any more.</summary>
+    /// <summary>Returns a writer whose bytes are no longer in use.</summary>
     public void GiveBack(WireWriter writer)
     {
         if (writer.Length > KeptBytesMax)
