@@ -3,12 +3,12 @@ using System.Globalization;
 namespace RaftKv;
 
 /// <summary>
-/// The key of one who holds or wants a lock: <c>name/lease</c>, attached to that lease. Any other key below the name is somebody's data.
+/// The key of a lock's holder or waiter: <c>name/lease</c>, attached to that lease. Other keys under the name are application data.
 /// </summary>
 internal static class ContenderKey
 {
-    /// <summary>Whether a key ends with the id of the lease that it is attached to.</summary>
-    /// <remarks>etcd's own clients write the id in hexadecimal digits, as Go does with a sign. Some others write it in decimal digits.</remarks>
+    /// <summary>Whether a key ends with the ID of the lease that it is attached to.</summary>
+    /// <remarks>etcd's own clients write the ID in Go's signed hexadecimal. Some other clients write it in decimal.</remarks>
     public static bool Is(KeyValue pair)
     {
         ReadOnlySpan<byte> id = LastPart(pair);
@@ -19,7 +19,7 @@ internal static class ContenderKey
         return TryReadHexadecimal(id, out number) && number == pair.Lease;
     }
 
-    /// <summary>Whether a key could be one, by its name alone.</summary>
+    /// <summary>Whether a key could be a contender's key, judging only by its name.</summary>
     public static bool CouldBe(KeyValue pair) =>
         TryReadHexadecimal(LastPart(pair), out _)
         || long.TryParse(LastPart(pair), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Coordination;
 
-/// <summary>What coordinates over one store, with the leases that all of it shares.</summary>
+/// <summary>The coordination primitives of one store, and the lease pool that they share.</summary>
 internal sealed class Coordinator
 {
     private static readonly ConditionalWeakTable<IKeyValueStore, Coordinator> All = [];
@@ -43,7 +43,7 @@ internal sealed class Coordinator
 
     public OptimisticRunner Transactions { get; }
 
-    /// <summary>The one of a store; it lives as long as the store.</summary>
+    /// <summary>Returns the store's coordinator, which lives as long as the store.</summary>
     public static Coordinator Of(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);

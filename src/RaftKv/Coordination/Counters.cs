@@ -11,7 +11,7 @@ public sealed class Counters
     private readonly IKeyValueStore _store;
     private readonly Lock _lock = new();
 
-    // The sums that are gathered while a write of the same counter is under way.
+    // For each counter with a write in flight, the sum of the additions for the next write.
     private readonly Dictionary<string, Sum> _next = [];
 
     internal Counters(IKeyValueStore store) => _store = store;
@@ -57,7 +57,7 @@ public sealed class Counters
         : long.TryParse(pair.ValueText, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) ? number
         : throw new FormatException($"The value of the key '{pair.KeyText}' is not a number, so it cannot be a counter.");
 
-    // One at a time for each counter, until nobody wants to add any more.
+    // One loop runs per counter, until no additions are pending.
     private async Task WriteAsync(string name)
     {
         while (true)
@@ -85,7 +85,7 @@ public sealed class Counters
         }
     }
 
-    // Returns what was there before.
+    // Returns the previous value.
     private async ValueTask<long> AddOnceAsync(KeyRange key, long amount)
     {
         KeyValue? known = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
@@ -109,7 +109,7 @@ public sealed class Counters
 
         public bool IsWanted { get; set; }
 
-        /// <summary>The number before the sum was added. Whoever waits goes on in place.</summary>
+        /// <summary>The counter's value before the sum was added. Continuations run inline.</summary>
         public TaskCompletionSource<long> Before { get; } = new();
     }
 }

@@ -4,12 +4,17 @@ using RaftKv.Watch;
 
 namespace RaftKv;
 
-/// <summary>Keeps an immutable copy of a range up to date: reads it at one revision, watches it, and begins anew when the history is gone.</summary>
+/// <summary>
+/// Keeps an immutable copy of a range up to date. It reads the range at one revision and then watches it. If the watch's revision is compacted, it
+/// reads the range again.
+/// </summary>
 /// <param name="store">The store.</param>
 /// <param name="range">The keys.</param>
-/// <param name="apply">Makes the next copy of the last one, or of none; of keys with their pairs, null for a deleted one; and of a revision.</param>
-/// <param name="time">The clock for pauses.</param>
-/// <param name="owner">What is said to be closed.</param>
+/// <param name="apply">
+/// Builds the next copy from the previous one (null after a full read), the changes (a null pair is a deletion) and the revision.
+/// </param>
+/// <param name="time">The clock for retry delays.</param>
+/// <param name="owner">The object name for <see cref="ObjectDisposedException"/>.</param>
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 internal sealed class RangeFollower<TCopy>(
     IKeyValueStore store, KeyRange range, Func<TCopy?, IEnumerable<(string Key, KeyValue? Pair)>, long, TCopy> apply, TimeProvider time, string owner)
@@ -26,23 +31,23 @@ internal sealed class RangeFollower<TCopy>(
 
     public TCopy Present => Volatile.Read(ref _present)!;
 
-    /// <summary>Why it follows no more; null while it does.</summary>
+    /// <summary>The reason why the updates have ended, or null while they continue.</summary>
     public Exception? Ended => Volatile.Read(ref _ended);
 
-    /// <summary>The same, but null if its owner has stopped it.</summary>
+    /// <summary>Like <see cref="Ended"/>, but null if the owner stopped the updates.</summary>
     public Exception? Failure => Volatile.Read(ref _failure);
 
-    /// <summary>Completes when it follows no more.</summary>
+    /// <summary>Completes when the updates have ended.</summary>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
-    /// <summary>Reads the range, and begins to follow it.</summary>
+    /// <summary>Reads the range, and starts to watch it.</summary>
     public async Task StartAsync(CancellationToken cancellationToken)
     {
         await ReadAsync(cancellationToken).ConfigureAwait(false);
         Completion = RunAsync();
     }
 
-    /// <summary>Delivers the present copy, then each newer one; the newest one if several followed each other quickly.</summary>
+    /// <summary>Yields the current copy, and then each newer one. Changes in quick succession may be combined.</summary>
     public async IAsyncEnumerable<TCopy> FollowAsync([EnumeratorCancellation] CancellationToken cancellationToken)
     {
         TCopy? last = null;
@@ -82,7 +87,7 @@ internal sealed class RangeFollower<TCopy>(
             }
             catch (CompactedException)
             {
-                // While it was read: begin anew.
+                // The revision was compacted during the read, so the read starts again.
             }
         }
     }
@@ -102,7 +107,7 @@ internal sealed class RangeFollower<TCopy>(
             }
             catch (CompactedException)
             {
-                // The watch was interrupted for so long that its history is gone.
+                // The watch was interrupted for so long that its revision was compacted.
                 isCutOff = true;
             }
             catch (RaftKvException failed) when (PassingErrors.Contains(failed.Error) && !_stopping.IsCancellationRequested)

@@ -57,7 +57,7 @@ public sealed class Elections
     public IAsyncEnumerable<ElectedLeader> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(Line(name), cancellationToken);
 
-    // What follows an await in an iterator may be the caller's code, which must not run on the library's threads. So these two go on in the pool.
+    // The caller's code may follow an await in an iterator, and must not run on the library's threads. Both iterators thus resume on the thread pool.
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
         WaitingLine line, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -71,7 +71,7 @@ public sealed class Elections
                 last = first.ModRevision;
                 yield return new ElectedLeader(first);
             }
-            // While somebody leads, others who come and go change nothing.
+            // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange keys = first is null ? line.Keys : KeyRange.Single(first.Key);
             await Changes.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
@@ -87,7 +87,7 @@ public sealed class Elections
             Leadership turn = new(place);
             try
             {
-                // The body is told, and leads until it has returned.
+                // A stop only notifies the loop body, which keeps the leadership until it returns.
                 using CancellationTokenRegistration told = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), place.Lease);
                 yield return turn;
             }

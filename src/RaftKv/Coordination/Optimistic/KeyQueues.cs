@@ -1,27 +1,27 @@
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// Lets the optimistic transactions of one process take turns at the keys that they share, in place of undoing each other. It only saves attempts:
-/// the store decides what commits.
+/// Serializes this process's optimistic transactions on common keys, so that they do not conflict with each other. This only saves attempts: the
+/// store decides what commits.
 /// </summary>
 internal sealed class KeyQueues(IKeyValueStore store, TimeProvider time)
 {
-    // A function that takes longer, or waits for another transaction, keeps nobody waiting after that.
+    // Limits how long a transaction blocks the others if its function is slow, or waits for another transaction.
     private static readonly TimeSpan TurnMax = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
 
-    // Who came last for each key. Each waits for those before it only, so there is no circle.
+    // The last arrival for each key. Each transaction waits only for earlier ones, so there is no deadlock.
     private readonly Dictionary<string, Turn> _last = [];
 
-    /// <summary>Takes a turn if nobody has or wants any of the keys.</summary>
+    /// <summary>Acquires the keys, or returns null if another transaction holds or awaits any of them.</summary>
     public IDisposable? TryEnter(string[] keys)
     {
         lock (_lock)
             return keys.Any(_last.ContainsKey) ? null : Append(keys).Begin();
     }
 
-    /// <summary>Waits for all who came before for any of the keys.</summary>
+    /// <summary>Acquires the keys after all earlier transactions that use any of them.</summary>
     public async ValueTask<IDisposable> EnterAsync(string[] keys, CancellationToken cancellationToken)
     {
         Task[] before;

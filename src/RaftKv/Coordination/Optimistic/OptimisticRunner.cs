@@ -1,10 +1,10 @@
 namespace RaftKv.Coordination;
 
 /// <summary>Runs the function of an optimistic transaction until it commits.</summary>
-/// <remarks>Nothing goes on in place here: what follows an await may be the caller's function.</remarks>
+/// <remarks>No await here continues inline, because the caller's function may follow it.</remarks>
 internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
 {
-    // As long as a lock is waited for.
+    // The same as the default timeout of a lock.
     private static readonly TimeSpan ConflictsMax = WaitOptions.Default.WaitTimeout;
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
 
@@ -36,8 +36,8 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
                     throw TooMany(keys);
                 if (turn is null)
                     turn = await _queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
-                // Going on at once with what the conflict told beats a process that has to read first. Pausing lets that one finish its work.
-                // By turns, they neither starve nor undo each other all the time.
+                // An immediate retry with the values from the conflict beats a process that must read first. A pause lets that process finish.
+                // Alternating between the two avoids both starvation and constant conflicts.
                 if (conflicts % 2 == 1 && next is not null)
                 {
                     await Task.Delay(Pause(time.GetElapsedTime(start), conflicts), time, cancellationToken).ConfigureAwait(false);
@@ -62,7 +62,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
         }
         catch (Exception) when (attempt.IsCompacted)
         {
-            // It has seen only a part of what it asked for, and runs again.
+            // The snapshot was compacted before the function finished reading, so the function runs again.
             return (false, default!);
         }
         finally
@@ -71,7 +71,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
         }
     }
 
-    // At random, up to some times as long as the attempt took, and longer with each conflict.
+    // A random backoff that grows with the attempt's duration and the number of conflicts.
     private TimeSpan Pause(TimeSpan attempt, int conflicts)
     {
         double longest = Math.Min(Math.Max(1, attempt.TotalMilliseconds) * 8 * conflicts, PauseMax.TotalMilliseconds);

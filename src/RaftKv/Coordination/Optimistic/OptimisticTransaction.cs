@@ -21,7 +21,7 @@ public sealed class OptimisticTransaction
     // Keys that were read after this attempt had written them.
     private readonly HashSet<string> _readBack = [];
 
-    // What the conflict of the attempt before has told, at the revision of this one.
+    // The values that the previous attempt's failed commit returned. They are from this attempt's revision.
     private readonly Dictionary<string, KeyValue?> _known = [];
     private Task<long>? _revision;
     private bool _isOver;
@@ -29,7 +29,7 @@ public sealed class OptimisticTransaction
     internal OptimisticTransaction(IKeyValueStore store, CancellationToken cancellationToken) =>
         (_store, _cancellationToken) = (store, cancellationToken);
 
-    /// <summary>Whether the revision of its reads was compacted meanwhile, so that it cannot go on.</summary>
+    /// <summary>Whether the snapshot's revision was compacted, so that this attempt cannot continue.</summary>
     internal bool IsCompacted { get; private set; }
 
     internal bool IsReadOnly => _writes.Count == 0;
@@ -84,7 +84,7 @@ public sealed class OptimisticTransaction
     /// <summary>Deletes a key, when the transaction commits.</summary>
     public void Delete(string key) => Write(key, null, null);
 
-    /// <summary>The pair as this attempt sees it. One that it wrote itself has no revisions yet.</summary>
+    /// <summary>Reads a pair as this attempt sees it. A pair that the attempt has written has no revisions yet.</summary>
     internal async ValueTask<KeyValue?> ReadAsync(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -107,7 +107,7 @@ public sealed class OptimisticTransaction
         }
     }
 
-    /// <summary>The function has returned.</summary>
+    /// <summary>Called when the function has returned. Later reads and writes throw.</summary>
     internal void End()
     {
         lock (_lock)

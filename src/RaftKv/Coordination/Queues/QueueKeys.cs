@@ -5,8 +5,8 @@ namespace RaftKv.Coordination;
 
 /// <summary>The keys of one queue (docs/format.md). Each folder has at most one key for each item.</summary>
 /// <remarks>
-/// An item is ready unless it has a claim. A claim has a consumer's lease while the item is in work, a time to live while the item is delayed, and
-/// no expiry while the item is a dead letter. Consumers of earlier releases know only items and claims, and so respect all three states.
+/// An item is ready unless it has a claim. A claim has a consumer's lease while the item is being processed, a time to live while the item is
+/// delayed, and no expiry while the item is a dead letter. Consumers of earlier releases know only items and claims, and so respect all three states.
 /// </remarks>
 internal sealed class QueueKeys
 {

@@ -6,7 +6,7 @@ public sealed class QueueStatus
     internal QueueStatus(long depth, long ready, long deadLetters, TimeSpan? oldestAge) =>
         (Depth, Ready, DeadLetters, OldestAge) = (depth, ready, deadLetters, oldestAge);
 
-    /// <summary>The number of items that are ready, in work or delayed. It excludes dead letters.</summary>
+    /// <summary>The number of items that are ready, being processed or delayed. It excludes dead letters.</summary>
     public long Depth { get; }
 
     /// <summary>The number of items that a consumer could take now.</summary>

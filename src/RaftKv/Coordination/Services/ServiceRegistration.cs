@@ -47,11 +47,12 @@ public sealed class ServiceRegistration : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_ending.IsCancellationRequested)
         {
-            // It is to end.
+            // The registration was disposed.
         }
         catch (RaftKvException)
         {
-            // The store was closed, or its member cannot go on, which its owner learns from the store: nobody is offered a service here any more.
+            // The store was closed, or its member has stopped with a fault. The store reports this to its owner, and the instance is no longer
+            // listed.
         }
     }
 

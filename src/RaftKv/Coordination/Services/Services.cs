@@ -49,7 +49,7 @@ public sealed class Services
         return (await Line(name).WaitAsync(LineRule.All, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).Place!;
     }
 
-    // Goes on in the pool, for what follows is the caller's code.
+    // Resumes on the thread pool, because the caller's code follows each await.
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
         WaitingLine line, [EnumeratorCancellation] CancellationToken cancellationToken)
     {

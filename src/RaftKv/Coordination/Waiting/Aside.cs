@@ -3,12 +3,12 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// Marks a thread while something is completed on it: code of the library that awaits it in place goes on at once, and callers' code behind that in
-/// the process's pool. Without the mark the caller of one could hold up what is done for another.
+/// Completes tasks and cancels tokens with the current thread marked as the library's. The library's continuations then run inline, and callers' code
+/// moves to the thread pool. Otherwise one caller's code could delay the work for other callers.
 /// </summary>
 internal static class Aside
 {
-    /// <summary>Completes something that a store's callers may wait for.</summary>
+    /// <summary>Runs a completion that a store's callers may be waiting for.</summary>
     public static void Complete(IKeyValueStore store, Action complete)
     {
         using OwnThread.Stay stay = Scheduler.Of(Surroundings.TimeOf(store)).Enter();

@@ -5,13 +5,13 @@ namespace RaftKv.Coordination;
 /// <summary>Waits for changes of a store.</summary>
 internal static class Changes
 {
-    /// <summary>Completes with the next change, or when the history no longer tells whether there was one: then look again.</summary>
+    /// <summary>Waits for the next change. It also returns if a compaction may have hidden one, so the caller must read again.</summary>
     /// <param name="store">The store.</param>
-    /// <param name="keys">Whose changes count.</param>
-    /// <param name="seen">The revision that was looked at: the first change after it counts.</param>
-    /// <param name="onlyDeletes">Whether puts do not count.</param>
+    /// <param name="keys">The keys to watch.</param>
+    /// <param name="seen">The revision of the caller's last read. Only later changes end the wait.</param>
+    /// <param name="onlyDeletes">Whether to ignore puts.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <exception cref="RaftKvException">The store was closed, or its member cannot go on.</exception>
+    /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
     public static async ValueTask NextAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken)
     {
         WatchOptions after = new() { FromRevision = seen + 1, ExcludePuts = onlyDeletes };
@@ -29,7 +29,7 @@ internal static class Changes
         }
         catch (CompactedException)
         {
-            // Whoever waits reads anew.
+            // The caller reads the keys again.
         }
         catch (ObjectDisposedException closed)
         {

@@ -2,11 +2,11 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Runs transactions that write in their first branch only, so that <see cref="WriteOutcome.Applied"/> proves that it ran.</summary>
+/// <summary>Runs transactions that write only in their success branch, so that <see cref="WriteOutcome.Applied"/> proves success.</summary>
 internal static class Commits
 {
     /// <summary>Runs such a transaction.</summary>
-    /// <returns>Its result; null if it has succeeded and its response is lost.</returns>
+    /// <returns>The result, or null if the transaction succeeded but its response was lost.</returns>
     public static ValueTask<TransactionResult?> TryCommitAsync(
         this IKeyValueStore store, Transaction transaction, CancellationToken cancellationToken = default) =>
         UnlessResponseLostAsync(store.TransactAsync(transaction, cancellationToken));

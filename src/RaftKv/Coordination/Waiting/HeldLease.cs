@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A lease in the hands of one holder, and until when it can be relied on. The pool's lock guards what changes.</summary>
+/// <summary>A lease that one holder is using, and how long it can be relied on. The pool's lock guards the mutable state.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "Sources without timers hold nothing, and tokens are looked at later.")]
 internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLive, long sentAt, TimeProvider time)
 {
@@ -14,32 +14,34 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
 
     public TimeSpan TimeToLive => timeToLive;
 
-    /// <summary>When what last granted it or kept it alive was sent: whoever lets it end counts from later.</summary>
+    /// <summary>When the last successful grant or keep-alive was sent. The leader counts the time to live from a later moment.</summary>
     public long SentAt => Volatile.Read(ref _sentAt);
 
-    /// <summary>Whether a call that keeps it alive is under way.</summary>
+    /// <summary>Whether a keep-alive is in flight.</summary>
     public bool IsRenewing { get; set; }
 
-    /// <summary>Looks after the key that is held by it; null while its holder waits.</summary>
+    /// <summary>Monitors the holder's key. Null while the holder is still waiting.</summary>
     public KeyMonitor? Monitor { get; set; }
 
-    /// <summary>For those who wait inside the library, who go on at once.</summary>
+    /// <summary>Canceled when the hold ends, for waits inside the library. Callbacks run inline.</summary>
     public CancellationToken Ended => _ended.Token;
 
-    /// <summary>For the holder. The token shows it at once; what was registered with it runs in the process's thread pool.</summary>
+    /// <summary>Canceled when the hold ends, for the holder. The token changes immediately, and callbacks run on the thread pool.</summary>
     public CancellationToken Lost => _lost.Token;
 
-    /// <summary>Whether nobody else can have ended it. A tenth of the time is left for clocks that run apart and for raising the alarm.</summary>
+    /// <summary>
+    /// Whether the lease cannot have expired yet. A tenth of the time to live is reserved for clock drift and for notifying the holder.
+    /// </summary>
     public bool Lives => Age < timeToLive - timeToLive / 10;
 
-    /// <summary>Whether it is time to keep it alive: two more calls may fail before it is lost.</summary>
+    /// <summary>Whether a keep-alive is due. This leaves time for two more calls to fail before the lease is lost.</summary>
     public bool IsDue => !IsRenewing && Age >= timeToLive / 4;
 
     private TimeSpan Age => time.GetElapsedTime(SentAt);
 
     public void Renew(long sent) => Volatile.Write(ref _sentAt, Math.Max(sent, _sentAt));
 
-    /// <summary>Tells the holder to stop.</summary>
+    /// <summary>Notifies the holder that the hold has ended.</summary>
     public void Tell()
     {
         _ = _lost.CancelAsync();

@@ -1,17 +1,17 @@
 namespace RaftKv.Coordination;
 
-/// <summary>What may be asked for, and which failures end a hold.</summary>
+/// <summary>Validates the options of holds, and classifies their failures.</summary>
 internal static class HoldRules
 {
-    // With less, a write that takes its time already costs the hold.
+    // With less, a single slow write would lose the hold.
     private static readonly TimeSpan TimeToLiveMin = TimeSpan.FromMilliseconds(100);
 
-    // Who dies holds up the others for as long: more is a mistake.
+    // A crashed holder blocks the others for this long, so a larger value is a mistake.
     private static readonly TimeSpan TimeToLiveMax = TimeSpan.FromDays(1);
 
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    /// <summary>Checks what is asked for.</summary>
+    /// <summary>Validates the time to live and the wait timeout.</summary>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public static void Check(HoldOptions options)
     {
@@ -25,17 +25,17 @@ internal static class HoldRules
     }
 
     /// <summary>Checks a number of holders or participants.</summary>
-    /// <exception cref="InvalidRequestException">There is room for nobody.</exception>
+    /// <exception cref="InvalidRequestException">The count is less than 1.</exception>
     public static void CheckCount(int count, string what)
     {
         if (count < 1)
             throw new InvalidRequestException(RequestError.LimitOutOfRange, $"{what} is {count}, but must be 1 or more.");
     }
 
-    /// <summary>Who waited too long is told, and that nothing is left of the wait.</summary>
-    /// <param name="what">What did not come about.</param>
-    /// <param name="timeout">For how long.</param>
-    /// <param name="isOwn">Whether this process itself was in the way.</param>
+    /// <summary>Creates the exception for a wait that has timed out and left nothing behind.</summary>
+    /// <param name="what">The start of the message: what did not happen.</param>
+    /// <param name="timeout">The wait timeout.</param>
+    /// <param name="isOwn">Whether a caller in this process was blocking the wait.</param>
     public static RaftKvException TooLate(string what, TimeSpan timeout, bool isOwn)
     {
         string who = isOwn ? " This process itself holds it or is waiting for it, and locks are not reentrant." : "";
@@ -45,13 +45,13 @@ internal static class HoldRules
         };
     }
 
-    /// <summary>Whether nobody will keep a lease alive any more: it has ended, or the member that was to do so.</summary>
+    /// <summary>Whether a failed keep-alive is final: the lease is gone, or the member has stopped.</summary>
     public static bool IsEnd(Exception failed) => failed is ObjectDisposedException or RaftKvException
     {
         Error: RaftKvError.LeaseNotFound or RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed
     };
 
-    /// <summary>Asks again, with pauses, for as long as it fails in passing.</summary>
+    /// <summary>Retries a request after a delay, for as long as it fails with a transient error.</summary>
     public static async ValueTask<T> InsistAsync<T>(Func<ValueTask<T>> ask, TimeProvider time, CancellationToken cancellationToken)
     {
         while (true)

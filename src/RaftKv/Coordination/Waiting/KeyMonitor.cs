@@ -1,23 +1,23 @@
 namespace RaftKv.Coordination;
 
-/// <summary>Notices when the key of a holder is deleted, or taken off its lease, while the lease lives on.</summary>
+/// <summary>Detects that a holder's key was deleted or detached from its lease, while the lease is still valid.</summary>
 /// <param name="store">The store.</param>
 /// <param name="time">The clock.</param>
 /// <param name="key">The key.</param>
-/// <param name="isIntact">Whether a pair that is found under it is the holder's.</param>
-/// <param name="lose">Tells the holder.</param>
-/// <param name="ended">Cancelled when the hold is over.</param>
+/// <param name="isIntact">Whether a pair read from the key still belongs to the holder.</param>
+/// <param name="lose">Notifies the holder of the loss.</param>
+/// <param name="ended">Canceled when the hold ends.</param>
 internal sealed class KeyMonitor(
     IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action lose, CancellationToken ended)
 {
-    // Most holds are over sooner, and so cost neither a read nor a watch.
+    // Most holds end sooner, and so need neither a read nor a watch.
     private static readonly TimeSpan WatchedAfter = TimeSpan.FromMilliseconds(100);
 
     private readonly long _since = time.GetTimestamp();
     private int _isWatching;
     private volatile bool _expectsDeletion;
 
-    /// <summary>Whether the holder itself is deleting the key, which is no loss.</summary>
+    /// <summary>Whether the holder itself is deleting the key, so that a deletion is not a loss.</summary>
     public bool ExpectsDeletion
     {
         get => _expectsDeletion;
@@ -27,14 +27,14 @@ internal sealed class KeyMonitor(
     /// <summary>Whether it is time to <see cref="Watch"/>.</summary>
     public bool IsDue => Volatile.Read(ref _isWatching) == 0 && time.GetElapsedTime(_since) >= WatchedAfter;
 
-    /// <summary>Watches the key until the hold is over. A second call does nothing.</summary>
+    /// <summary>Watches the key until the hold ends. A second call does nothing.</summary>
     public void Watch()
     {
         if (Interlocked.Exchange(ref _isWatching, 1) == 0)
             _ = WatchAsync();
     }
 
-    /// <summary>Reads the key once. A watch is silent while its member is cut off, and while the process's thread pool is blocked.</summary>
+    /// <summary>Reads the key once. A watch alone reports nothing while its member is partitioned, or while the thread pool is blocked.</summary>
     public async ValueTask CheckAsync()
     {
         try
@@ -43,7 +43,7 @@ internal sealed class KeyMonitor(
         }
         catch (Exception failed) when (IsUnanswered(failed))
         {
-            // The next keep-alive checks again; without one the hold ends in its time.
+            // The next keep-alive checks again. If none succeeds, the hold expires.
         }
     }
 
@@ -56,11 +56,11 @@ internal sealed class KeyMonitor(
         }
         catch (Exception failed) when (IsUnanswered(failed))
         {
-            // The hold is over, or the store refuses: then the checks after each keep-alive remain.
+            // The hold has ended, or the store rejects the watch. In that case, the checks after each keep-alive remain.
         }
     }
 
-    // The revision at which the key was intact; null if it is not.
+    // Returns the revision at which the key was intact, or null if it is not.
     private async ValueTask<long?> ReadAsync()
     {
         RangeResult found = await store.RangeAsync(KeyRange.Single(key), cancellationToken: ended).InPlace();

@@ -3,25 +3,27 @@ using RaftKv.Leases;
 namespace RaftKv.Coordination;
 
 /// <summary>
-/// The leases of all holds on one store. Each belongs to one holder at a time; one timer keeps all of them alive and tells holders that lost
-/// theirs. A lease that was given back serves the next hold, so that taking and releasing a lock costs one write each.
+/// The leases of all holds on one store. Each lease has one holder at a time. One timer renews all of them, and notifies holders that have lost
+/// theirs. Returned leases are reused, so acquiring and releasing a lock cost one write each.
 /// </summary>
 /// <param name="store">The store.</param>
-/// <param name="time">The clock for looks and waits.</param>
-/// <param name="given">The clock by which the store ends leases, if that is another: it may stand still, and then skip any time.</param>
+/// <param name="time">The clock for periodic checks and timeouts.</param>
+/// <param name="given">
+/// The clock by which the store expires leases, if it is a different one. It may stand still, and then skip any amount of time.
+/// </param>
 internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimeProvider? given = null)
 {
     private const int IdleMax = 64;
 
     private static readonly TimeSpan LookMax = TimeSpan.FromMilliseconds(250);
 
-    // How long who gives up waits until the others know of it. They learn of it at the latest when the lease ends.
+    // How long a caller waits for a revocation. If that fails, the other waiters proceed when the lease expires.
     private static readonly TimeSpan GivingUpMax = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
     private readonly HashSet<HeldLease> _held = [];
 
-    // Not kept alive: they end by themselves unless they are used again soon.
+    // Idle leases are not renewed, so they expire unless they are reused soon.
     private readonly List<(long Id, TimeSpan TimeToLive, long SentAt)> _idle = [];
     private readonly TimeProvider _leaseTime = given ?? time;
     private ITimer[]? _timers;
@@ -29,10 +31,10 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     // The interval that the timers were set to, or null while they are stopped.
     private TimeSpan? _interval;
 
-    /// <summary>Takes a lease that was given back, or has one granted.</summary>
-    /// <param name="timeToLive">How long its holder may be silent.</param>
-    /// <param name="isNew">Whether one that was given back will not do, for it may have ended unnoticed.</param>
-    /// <param name="cancellationToken">Ends the wait; a lease that is granted all the same ends by itself.</param>
+    /// <summary>Reuses an idle lease, or grants a new one.</summary>
+    /// <param name="timeToLive">How long the lease lasts without a keep-alive.</param>
+    /// <param name="isNew">Whether to skip the idle leases, because they may have expired unnoticed.</param>
+    /// <param name="cancellationToken">Cancels the wait. If the lease is still granted, it expires unused.</param>
     public async ValueTask<HeldLease> TakeAsync(TimeSpan timeToLive, bool isNew, CancellationToken cancellationToken)
     {
         if (!isNew && TakeIdle(timeToLive) is { } idle)
@@ -42,21 +44,21 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         return Hold(new HeldLease(store, grant.Id, timeToLive, sentAt, _leaseTime));
     }
 
-    /// <summary>The first of the leases that are in the hands of somebody in this process.</summary>
+    /// <summary>The IDs of the leases that this process holds, up to a maximum count.</summary>
     public long[] ListHeld(int countMax)
     {
         lock (_lock)
             return [.. _held.Take(countMax).Select(static lease => lease.Id)];
     }
 
-    /// <summary>Looks after the key that is held by a lease from now on.</summary>
+    /// <summary>Starts to monitor the key that is attached to a lease.</summary>
     public void Monitor(HeldLease lease, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action lose)
     {
         lock (_lock)
             lease.Monitor = new KeyMonitor(store, time, key, isIntact, lose, lease.Ended);
     }
 
-    /// <summary>Keeps a lease alive no more, and tells its holder.</summary>
+    /// <summary>Stops renewing a lease, and notifies its holder.</summary>
     public void Abandon(HeldLease lease)
     {
         lock (_lock)
@@ -64,7 +66,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         lease.Tell();
     }
 
-    /// <summary>Gives a lease back on which no key hangs, and to which no write is under way.</summary>
+    /// <summary>Returns a lease to the pool. It must have no attached keys, and no writes in flight.</summary>
     public async ValueTask GiveBackAsync(HeldLease lease)
     {
         lock (_lock)
@@ -80,8 +82,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     }
 
     /// <summary>
-    /// Ends a lease with whatever hangs on it, also if the fate of a write is unknown: one that comes later is refused. Where that cannot be
-    /// confirmed, the lease ends because nobody keeps it alive.
+    /// Revokes a lease and so deletes its keys. This also settles a write with an unknown outcome, which is rejected if it arrives later. If the
+    /// revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
     public async ValueTask GiveUpAsync(HeldLease lease)
     {
@@ -92,7 +94,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         }
         catch (TimeoutException)
         {
-            // It goes on, and needs nobody who waits.
+            // The revocation continues in the background.
         }
     }
 
@@ -104,7 +106,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         }
         catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
         {
-            // It has ended before, or does so in its time.
+            // The lease is already gone, or will expire.
         }
     }
 
@@ -194,7 +196,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         }
         catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
         {
-            // Any other failure is tried again, until the time is up.
+            // Other failures are retried until the lease runs out.
             hasEnded = HoldRules.IsEnd(failed);
         }
         lock (_lock)

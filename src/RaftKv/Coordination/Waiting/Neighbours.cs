@@ -2,16 +2,16 @@ using System.Collections.Concurrent;
 
 namespace RaftKv.Coordination;
 
-/// <summary>All places of this process in lines: who waits for one of them hears from it, and need not watch the store.</summary>
+/// <summary>This process's keys in wait queues. A waiter behind one of them is notified directly, and needs no watch.</summary>
 internal sealed class Neighbours
 {
-    // By the revision at which they came, of which each has its own.
+    // By create revision, which is unique to each key.
     private readonly ConcurrentDictionary<long, Place> _places = new();
 
     public void Add(Place place) => _places[place.Revision] = place;
 
     public void Remove(Place place) => _places.TryRemove(place.Revision, out _);
 
-    /// <summary>Whose key a pair is; null for one of another process.</summary>
+    /// <summary>Returns the entry that owns a pair, or null if the pair belongs to another process.</summary>
     public Place? Find(KeyValue pair) => _places.GetValueOrDefault(pair.CreateRevision);
 }

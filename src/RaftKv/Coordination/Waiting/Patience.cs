@@ -1,9 +1,9 @@
 namespace RaftKv.Coordination;
 
-/// <summary>How long somebody waits for others, from now on. What is asked of the store has its own deadlines.</summary>
+/// <summary>The deadline of a wait for other holders or participants. Requests to the store have their own timeouts.</summary>
 internal sealed class Patience(TimeProvider time, TimeSpan timeout)
 {
-    // A timer cannot be set for much longer.
+    // Timers do not support much longer delays.
     private static readonly TimeSpan TimerMax = TimeSpan.FromDays(1);
 
     private readonly long _start = time.GetTimestamp();
@@ -14,12 +14,12 @@ internal sealed class Patience(TimeProvider time, TimeSpan timeout)
 
     private TimeSpan Left => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerMax : timeout - time.GetElapsedTime(_start);
 
-    /// <summary>Waits for a change, as <see cref="Changes.NextAsync"/> does, but no longer than is left. The caller looks what happened.</summary>
+    /// <summary>Like <see cref="Changes.NextAsync"/>, but also returns at the deadline. The caller must check its condition.</summary>
     public ValueTask UntilChangedAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken) =>
         UntilAsync(cancel => Changes.NextAsync(store, keys, seen, onlyDeletes, cancel), cancellationToken);
 
-    /// <summary>Waits until a place of this process has gone, but no longer than is left.</summary>
-    /// <returns>Whether nobody is left who came before it, either.</returns>
+    /// <summary>Waits until an entry of this process has left its wait queue, or until the deadline.</summary>
+    /// <returns>Whether the entry's key and all older keys are gone.</returns>
     public async ValueTask<bool> UntilGoneAsync(Place place, CancellationToken cancellationToken)
     {
         await UntilAsync(cancel => new ValueTask(place.Gone.WaitAsync(cancel)), cancellationToken).InPlace();
@@ -40,7 +40,7 @@ internal sealed class Patience(TimeProvider time, TimeSpan timeout)
         }
         catch (OperationCanceledException) when (late.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
         {
-            // The time is up.
+            // The deadline has passed.
         }
     }
 }

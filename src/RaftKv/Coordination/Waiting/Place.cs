@@ -2,7 +2,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A key in a line, and the lease that it hangs on.</summary>
+/// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
 internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
 {
     private readonly TaskCompletionSource<bool> _gone = new();
@@ -16,31 +16,31 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
 
     public ReadOnlyMemory<byte> Key => key;
 
-    /// <summary>The revision at which the key was created; it says who came first.</summary>
+    /// <summary>The key's create revision, which determines its position in the queue.</summary>
     public long Revision => revision;
 
-    /// <summary>Whether it can be relied on right now.</summary>
+    /// <summary>Whether the hold can be relied on now.</summary>
     public bool IsHeld => !lease.Lost.IsCancellationRequested && lease.Lives;
 
-    /// <summary>Whether it has its turn, and nobody shares it: all who came before have gone.</summary>
+    /// <summary>Whether this is an exclusive holder, which means that all older keys are gone.</summary>
     public bool IsAlone { get; set; }
 
     /// <summary>
-    /// Completes once nobody in this process takes care of the key any more: with true when it was deleted and <see cref="IsAlone"/>; else the store
-    /// tells when it goes.
+    /// Completes when this process stops maintaining the key. The result is true if the key was deleted and <see cref="IsAlone"/> is set. Otherwise
+    /// waiters must watch the store.
     /// </summary>
     public Task<bool> Gone => _gone.Task;
 
-    /// <summary>Holds in a transaction for as long as the key is there.</summary>
+    /// <summary>A transaction condition that is true while the key exists.</summary>
     public Compare Guard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
 
-    /// <summary>Holds in a transaction for as long as the key hangs on the lease; without that it is in no line.</summary>
+    /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
     public Compare LeaseGuard => Compare.Lease(KeyRange.Single(key)).Equal(lease.Id);
 
-    /// <summary>Its turn has come: from now on its holder is told if somebody deletes the key.</summary>
+    /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
     public void Monitor() => leases.Monitor(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, Lose);
 
-    /// <summary>The key was found to be gone, or to be the holder's no more.</summary>
+    /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
     public void Lose()
     {
         if (Volatile.Read(ref _isLeft) != 0)
@@ -49,12 +49,12 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
         leases.Abandon(lease);
     }
 
-    /// <summary>Joins the places that others of this process may wait for.</summary>
+    /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
     public void Join(Neighbours neighbours)
     {
         _neighbours = neighbours;
         neighbours.Add(this);
-        // Unless it is just being left: then the deletion is waited for.
+        // During a release, waiters wait for the deletion instead.
         lease.Ended.UnsafeRegister(
             static place =>
             {
@@ -64,10 +64,10 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
             this);
     }
 
-    /// <summary>The key was deleted together with other things, and the lease serves something else.</summary>
+    /// <summary>Called when another transaction has deleted the key, and the lease stays in use for another key.</summary>
     public void GoOn() => Go(isDeleted: true);
 
-    /// <summary>The key was deleted together with other things: only the lease is left to give back.</summary>
+    /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
     public async ValueTask ForgetAsync()
     {
         if (Interlocked.Exchange(ref _isLeft, 1) != 0)
@@ -77,8 +77,8 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
         await leases.GiveBackAsync(lease).InPlace();
     }
 
-    /// <summary>Tells the holder first, then lets the next one in.</summary>
-    /// <param name="isAsked">Whether somebody wants to know what became of it; else it may not be true that it was released.</param>
+    /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
+    /// <param name="isAsked">Whether the caller needs the outcome. If false, a lost hold may be reported as released.</param>
     public async ValueTask<ReleaseOutcome> LeaveAsync(bool isAsked = true)
     {
         if (Interlocked.Exchange(ref _isLeft, 1) != 0)
@@ -108,8 +108,8 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
     private async ValueTask<bool> TryLeaveAsync(Transaction leave) =>
         await store.TryCommitAsync(leave).InPlace() is null or { Succeeded: true };
 
-    // Once the deletion is committed the key is gone for whoever comes next, whether or not it was there: then the lease has ended too, as who takes
-    // it from the pool finds out.
+    // Waits only for the commit: the key is then gone for the next waiter, whether or not it still existed. If it did not, the lease has expired too,
+    // which the lease's next user finds out.
     private async ValueTask<bool> LeaveUnaskedAsync(Transaction leave)
     {
         if (store is not KeyValueStore member)

@@ -3,16 +3,16 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Coordination;
 
-/// <summary>What comes from outside: those of a member inside this process are virtual in a simulation.</summary>
+/// <summary>A store's clocks and random numbers. A simulation replaces them with virtual ones.</summary>
 internal static class Surroundings
 {
-    /// <summary>The clock that holds are counted by, which goes on while the machine sleeps.</summary>
+    /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
     public static TimeProvider TimeOf(IKeyValueStore store) =>
         store is KeyValueStore member ? member.Time : (store as IRemoteStore)?.Time ?? ContinuousClock.Instance;
 
-    /// <summary>The application's clock by which the store ends leases, if it was given one.</summary>
+    /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
     public static TimeProvider? GivenLeaseTimeOf(IKeyValueStore store) => (store as KeyValueStore)?.GivenLeaseTime;
 
-    /// <summary>Draws a number that nobody else has drawn or will.</summary>
+    /// <summary>Generates a random number for use as a unique ID.</summary>
     public static long Draw(IKeyValueStore store) => (store as KeyValueStore)?.DrawNumber() ?? Scheduler.Of(TimeOf(store)).NextRandom();
 }

@@ -58,7 +58,7 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
     }
 
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
-    /// <returns>The caller's place, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
+    /// <returns>The caller's entry, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
     public async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
         LineRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, Patience patience, CancellationToken cancellationToken)
     {
