@@ -13,7 +13,7 @@ internal sealed class ClockEstimate
     /// <summary>The cluster's clock minus this process's <see cref="LeaseTime"/>.</summary>
     public ClockTime Offset { get; private set; }
 
-    /// <summary>Takes a time that the cluster's clock has reached.</summary>
+    /// <summary>Records a time that the cluster's clock has reached.</summary>
     /// <param name="index">The log entry of the reading that the time was counted from.</param>
     /// <param name="reached">The time.</param>
     /// <param name="now">The local time.</param>

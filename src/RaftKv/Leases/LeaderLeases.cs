@@ -94,7 +94,7 @@ internal sealed class LeaderLeases
         _awaitsQuorum &= _pollPassesLeft > 0;
     }
 
-    /// <summary>Takes a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
+    /// <summary>Records a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
     public void AddWallClock(NodeId member, long wallMillis, long askedAt, NodeId[] voters)
     {
         _wallClocks.Add(member, wallMillis, askedAt, _time.Now().Total);
@@ -163,7 +163,7 @@ internal sealed class LeaderLeases
     public (List<LeaseCall> Unlogged, LeaseEntry[] Held) End() =>
         (_unlogged, [.. _table.Entries.Where(entry => entry.Recorded == LeaseEntry.Held || entry.IsStale || _isStopping)]);
 
-    /// <summary>Takes the previous leader's remaining times, as of a local time. They are final unless this leader has renewed the lease.</summary>
+    /// <summary>Applies the previous leader's remaining times, as of a local time. They are final unless this leader has renewed the lease.</summary>
     public void TakeOver(List<LeaseReading> readings, ClockTime at)
     {
         foreach (LeaseReading reading in readings)
@@ -203,7 +203,9 @@ internal sealed class LeaderLeases
         return batch;
     }
 
-    /// <summary>Takes the result of a batch. One that is not known to be applied may still be, so its leases are retried at a later pass.</summary>
+    /// <summary>
+    /// Handles the result of a batch. A batch that is not confirmed may still be applied, so its leases are retried at a later pass.
+    /// </summary>
     public void Complete(LeaseBatch batch, bool isApplied)
     {
         ClockTime now = _time.Now();

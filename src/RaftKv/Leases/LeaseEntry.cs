@@ -5,8 +5,8 @@ namespace RaftKv.Leases;
 
 /// <summary>A lease in the leader's memory. Times are milliseconds of the local <see cref="LeaseTime"/>, on the scale that the lease uses.</summary>
 /// <remarks>
-/// The log either has a deadline for the lease, or says that the lease is held. A held lease is renewed without log entries, so the next leader
-/// gives it its full time to live. The log gets its deadline when the renewals stop.
+/// The log either has a deadline for the lease, or marks the lease as held. A held lease is renewed without log entries, so the next leader gives it
+/// its full time to live. The deadline is logged when the renewals stop.
 /// </remarks>
 internal sealed class LeaseEntry
 {
@@ -22,7 +22,7 @@ internal sealed class LeaseEntry
     private const long StepMillisMin = 1000;
     private const long SlackMillisMin = 250;
 
-    // The remaining time that the log was last given.
+    // The remaining time that was last logged.
     private long _recordedRemaining;
 
     /// <param name="id">The lease.</param>
@@ -66,7 +66,7 @@ internal sealed class LeaseEntry
     /// <summary>Whether its expiry has been proposed. Requests then wait for the result.</summary>
     public bool IsExpiring { get; set; }
 
-    /// <summary>Its current place in the table's queue, or null. Other places are outdated.</summary>
+    /// <summary>The due time of its current item in the table's priority queue, or null. Its other items there are outdated.</summary>
     public long? QueuedAt { get; set; }
 
     /// <summary>Whether the last renewal came so soon after the one before that the lease should be held.</summary>
@@ -84,11 +84,11 @@ internal sealed class LeaseEntry
 
     public void Shorten(long deadline) => Deadline = Math.Min(Deadline, deadline);
 
-    /// <summary>Notes that the log is being given the remaining time.</summary>
+    /// <summary>Notes that the remaining time is being logged.</summary>
     public void MarkRecorded(long now) => (IsStale, _recordedRemaining) = (false, Deadline - now);
 
     /// <summary>When the lease must be recorded or expired.</summary>
-    /// <param name="hasClock">Whether the log has a clock. Without one, it holds a remaining time, which has to be written again and again.</param>
+    /// <param name="hasClock">Whether the log has a clock. Without one, the log holds a remaining time, which must be rewritten periodically.</param>
     public long Due(bool hasClock)
     {
         if (IsStale || (hasClock && CountsDowntime && Recorded == Held))

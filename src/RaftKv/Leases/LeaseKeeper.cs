@@ -29,7 +29,7 @@ internal sealed class LeaseKeeper
     private readonly LeaseTime _time;
     private readonly ClockEstimate _estimate = new();
 
-    // The term in which this member leads, or null. The leases are null until they are loaded; what arrives earlier is kept for them.
+    // The term in which this member leads, or null. The leases are null until they are loaded; updates that arrive earlier are buffered.
     private Term? _term;
     private LeaderLeases? _leases;
     private List<Action<LeaderLeases>> _missed = [];
@@ -94,7 +94,7 @@ internal sealed class LeaseKeeper
         Advance(isPass: true);
     }
 
-    /// <summary>Takes the changes of a batch that the state machine has applied, before its results are returned.</summary>
+    /// <summary>Handles the changes of a batch that the state machine has applied, before its results are returned.</summary>
     public void Changed(IReadOnlyList<LeaseChange> changes)
     {
         lock (_lock)
@@ -107,7 +107,7 @@ internal sealed class LeaseKeeper
         }
     }
 
-    /// <summary>Takes a message from another member.</summary>
+    /// <summary>Handles a message from another member.</summary>
     public void Receive(NodeId from, ClockMessage message)
     {
         if (message is ClockMessage.Poll poll)

@@ -27,8 +27,8 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
 
     private sealed record Asked(IReadOnlyList<LocalLeaseCall> Calls, long At);
 
-    /// <summary>Asks the leader about a lease.</summary>
-    /// <exception cref="RaftKvException">No leader answered before the deadline, or the member stopped.</exception>
+    /// <summary>Sends a request about a lease to the leader.</summary>
+    /// <exception cref="RaftKvException">No leader responded before the deadline, or the member stopped.</exception>
     public async ValueTask<LeaseAnswer> AskAsync(long id, bool keepsAlive, CancellationToken cancellationToken)
     {
         long deadline = node.Time.GetTimestamp() + (long)(timeout.TotalSeconds * node.Time.TimestampFrequency);
@@ -47,7 +47,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     /// <summary>Repeats requests without a response, and fails those past their deadline. Called several times a second.</summary>
     public void Tick() => Repeat(MillisToAnswer);
 
-    /// <summary>Takes a datagram from another member.</summary>
+    /// <summary>Handles a datagram from another member.</summary>
     public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         (long number, List<(long Id, bool KeepsAlive)>? asked, List<LeaseAnswer>? answers) = LeaseMessage.Read(datagram);

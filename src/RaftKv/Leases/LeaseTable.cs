@@ -8,7 +8,7 @@ internal sealed class LeaseTable
 {
     private const int OutdatedPlacesMin = 1024;
 
-    // A renewed lease keeps its place in its queue, and is moved when that place is due.
+    // A renewal leaves the lease's item in its priority queue. The lease is rescheduled when that item is due.
     private readonly Dictionary<long, LeaseEntry> _leases = [];
     private readonly PriorityQueue<LeaseEntry, long> _byRunningTime = new();
     private readonly PriorityQueue<LeaseEntry, long> _byTotalTime = new();
@@ -36,7 +36,7 @@ internal sealed class LeaseTable
         }
     }
 
-    /// <summary>Takes a change that the state machine has applied. A change that the table already has is ignored.</summary>
+    /// <summary>Applies a change from the state machine. A change that the table already has is ignored.</summary>
     public void Take(in LeaseChange change, ClockTime now, ClockTime clock, bool isInherited)
     {
         LeaseEntry? known = Find(change.Id);
@@ -63,7 +63,7 @@ internal sealed class LeaseTable
         entry.Recorded = recorded;
     }
 
-    /// <summary>Queues a lease for the time at which it is due, unless it already has an earlier place.</summary>
+    /// <summary>Queues a lease for the time at which it is due, unless it is already queued for an earlier time.</summary>
     public void Schedule(LeaseEntry entry, long notBefore = long.MinValue)
     {
         long at = Math.Max(notBefore, entry.Due(HasClock));

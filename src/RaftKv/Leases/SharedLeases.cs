@@ -63,7 +63,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
             }
             catch (RaftKvException gone) when (gone is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
-                // Only then is the missing lease certainly one that the caller named.
+                // If all shared leases still exist, the missing lease is one that the caller specified.
                 if (await RenewAsync(ids, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
@@ -166,8 +166,8 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         }
     }
 
-    // After a write, this restarts the time on the leader, however long the write took and whatever the local clock says.
-    // Returns whether all were renewed.
+    // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
+    // were renewed.
     private async ValueTask<bool> RenewAsync(long[] ids, CancellationToken cancellationToken) =>
         !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, cancellationToken))]).InPlace()).Contains(false);
 

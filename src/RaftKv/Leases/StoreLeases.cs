@@ -43,7 +43,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public StartupExpiry Startup { get; }
 
-    /// <summary>Takes a datagram from another member.</summary>
+    /// <summary>Handles a datagram from another member.</summary>
     public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         if (ClockMessage.Read(datagram) is { } message)

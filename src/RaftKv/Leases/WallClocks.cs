@@ -22,7 +22,7 @@ internal sealed class WallClocks(ClockReading last, long offset)
 
     public int Count => _samples.Count;
 
-    /// <summary>Takes a wall clock that was read between two local total times.</summary>
+    /// <summary>Records a wall clock that was read between two local total times.</summary>
     public void Add(NodeId member, long wallMillis, long askedAt, long now)
     {
         _firstAhead.TryAdd(member, wallMillis - now);
