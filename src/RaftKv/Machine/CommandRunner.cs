@@ -6,7 +6,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>Runs the commands of one batch, one after the other.</summary>
+/// <summary>Runs the commands of one batch in order.</summary>
 internal sealed class CommandRunner
 {
     private readonly MvccWriteTransaction _transaction;
@@ -15,15 +15,15 @@ internal sealed class CommandRunner
     private readonly StoredRecords _records;
     private readonly TableJournal? _journal;
 
-    // What the batch was told last.
+    // The rules that were last passed to the transaction.
     private TransientValues[] _dropped = [];
 
     /// <param name="transaction">The batch.</param>
-    /// <param name="sessions">The sessions as of the batch's beginning.</param>
-    /// <param name="alarms">The alarms that are on then.</param>
-    /// <param name="goesOn">Called between parts of what may take long; throws when the batch is to be given up.</param>
-    /// <param name="answerBytesMax">How many bytes of large answers the batch may build.</param>
-    /// <param name="journal">Notes changes for backups; null without them.</param>
+    /// <param name="sessions">The sessions at the start of the batch.</param>
+    /// <param name="alarms">The active alarms at the start of the batch.</param>
+    /// <param name="goesOn">Called between the steps of long work. It throws to abandon the batch.</param>
+    /// <param name="answerBytesMax">How many bytes of large responses the batch may build.</param>
+    /// <param name="journal">Records changes for backups. Null if backups are off.</param>
     public CommandRunner(
         MvccWriteTransaction transaction,
         SessionTable sessions,
@@ -44,15 +44,15 @@ internal sealed class CommandRunner
 
     public StoredAlarms Alarms { get; }
 
-    /// <summary>Which old values are dropped, as the batch leaves that; null while it has to be read.</summary>
+    /// <summary>The current rules for dropping old values. Null if they must be read from the store.</summary>
     public TransientValues[]? Transient { get; set; }
 
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool TouchesRecords { get; private set; }
 
-    /// <summary>Runs a command. Bytes that are none in the format that is active there change nothing.</summary>
-    /// <param name="entry">The command as it stands in the log.</param>
-    /// <param name="isAwaited">Whether anybody here waits for the answer.</param>
+    /// <summary>Runs a command. A command that is invalid in its entry's format changes nothing.</summary>
+    /// <param name="entry">The command's log entry.</param>
+    /// <param name="isAwaited">Whether a caller on this member waits for the response.</param>
     public StoreResult Run(in Command entry, bool isAwaited)
     {
         _transaction.BeginCommand();
@@ -74,7 +74,7 @@ internal sealed class CommandRunner
         return result;
     }
 
-    // The usual case of what follows, without an object for the command and its result; false, with nothing done, when it is not that.
+    // A fast path for plain puts, which allocates no command or result. Returns false, without any change, if the general path is needed.
     private bool TryPut(in Command entry, out StoreResult result)
     {
         result = default;

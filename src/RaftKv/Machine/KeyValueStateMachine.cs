@@ -21,19 +21,19 @@ namespace RaftKv;
 public sealed class KeyValueStateMachine
     : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IDisposable
 {
-    // Versions removed or pages moved in a slice: well under a millisecond of work.
+    // Versions removed or pages moved in one round: well under a millisecond of work.
     private const int TidySteps = 64;
 
     private readonly MvccOptions _options;
     private IStorageDirectory? _directory;
 
-    // Held while the store is replaced by another member's, and by those who would not notice.
+    // Held while a snapshot replaces the store, and by operations that use the store without entering the reader gate.
     private readonly Lock _replacing = new();
     private volatile MvccStore? _store;
     private bool _isClosed;
     private volatile bool _isCheckpointing;
 
-    // Of the store that they were read from; only used while commands are applied.
+    // These cache the state of the store in _sessionsOf. They are used only while commands are applied.
     private SessionTable _sessions = new();
     private MvccStore? _sessionsOf;
     private TransientValues[]? _transient;
@@ -42,7 +42,7 @@ public sealed class KeyValueStateMachine
     private readonly AnswerMemory _answers = new();
     private long _recordGeneration;
 
-    // Since the last checkpoint.
+    // The size of the commands that were applied since the last checkpoint.
     private long _commandBytes;
 
     /// <summary>Opens the state machine in a directory, and creates an empty store if there is none.</summary>
@@ -56,7 +56,7 @@ public sealed class KeyValueStateMachine
     public KeyValueStateMachine(IStorageDirectory directory, MvccOptions options, bool wakesWatchesInline = false)
         : this(options, wakesWatchesInline) => Open(directory);
 
-    /// <summary>Makes a machine that is to be opened before anything else is asked of it.</summary>
+    /// <summary>Creates a state machine that must be opened before any other call.</summary>
     internal KeyValueStateMachine(MvccOptions options, bool wakesWatchesInline = false)
     {
         _options = options;
@@ -67,10 +67,10 @@ public sealed class KeyValueStateMachine
     /// <summary>The MVCC store. You can read it at any time, but must not write it. The instance is replaced when a snapshot is installed.</summary>
     public MvccStore Store => _store!;
 
-    /// <summary>Where the store is.</summary>
+    /// <summary>The store's directory.</summary>
     internal IStorageDirectory Directory => _directory!;
 
-    /// <summary>Whether there is a store yet.</summary>
+    /// <summary>Whether the store has been opened.</summary>
     internal bool IsOpen => _store is not null;
 
     /// <inheritdoc/>
@@ -98,7 +98,7 @@ public sealed class KeyValueStateMachine
     /// <summary>Whether the store is so small that reading a key seldom waits for the disk.</summary>
     internal bool FitsCache => Store.UsedBytes <= _options.CacheBytes;
 
-    /// <summary>Counts who reads the store, so that it is replaced and closed between reads.</summary>
+    /// <summary>Counts the store's readers, so that the store is replaced or closed only between reads.</summary>
     internal ReaderGate Readers { get; } = new();
 
     internal RevisionSignal Signal { get; }
@@ -108,8 +108,8 @@ public sealed class KeyValueStateMachine
     StorageCorruptException? IDamageAwareMachine.Damage => _store?.Damage;
 
     /// <summary>
-    /// Whether closing has waited long enough, so that a batch under way is dropped: nobody waits for its answers any more, and the next start
-    /// applies it from the log.
+    /// Returns true once closing has timed out. The running batch is then abandoned: nobody waits for its responses, and the next start replays it
+    /// from the log.
     /// </summary>
     internal Func<bool>? IsGivenUp { get; set; }
 
@@ -125,19 +125,19 @@ public sealed class KeyValueStateMachine
     /// <summary>Called on the applying thread before each compaction, once all earlier commands can be read.</summary>
     internal Action<MvccStore>? Compacting { get; set; }
 
-    /// <summary>Notes for backups when leases and records change; null without backups.</summary>
+    /// <summary>Records changes of leases and records for backups. Null if backups are off.</summary>
     internal TableJournal? Journal { get; set; }
 
-    /// <summary>Rises once a change of records can be read, and before anybody is told that it happened.</summary>
+    /// <summary>Increases after a change of records becomes readable, and before the change is acknowledged.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
 
     /// <summary>The last applied reading of the cluster's clock.</summary>
     internal ClockRecord Clock => _clock;
 
-    /// <summary>The alarms that are on.</summary>
+    /// <summary>The active alarms.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
-    /// <summary>How whoever waits for the machine is to go on: inside the call that wakes it only in simulations on one thread.</summary>
+    /// <summary>The task options for waiters on this state machine. They continue inline only in single-threaded simulations.</summary>
     internal TaskCreationOptions Waiting { get; }
 
     /// <summary>Opens the state machine with a store's options, for a node that you start yourself (<see cref="KeyValueStore.Over"/>).</summary>
@@ -146,14 +146,14 @@ public sealed class KeyValueStateMachine
     /// <exception cref="StorageException">The store cannot be opened.</exception>
     public static KeyValueStateMachine Open(IStorageDirectory directory, KeyValueStoreOptions options) => new(directory, StoreOptions(options));
 
-    /// <summary>How the options of a whole member set its store up.</summary>
+    /// <summary>Derives the MVCC store's options from the member's options.</summary>
     internal static MvccOptions StoreOptions(KeyValueStoreOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
         return new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes, CheckpointBytes = options.CheckpointBytes, WritesAhead = true };
     }
 
-    /// <summary>Opens the store; again after <see cref="Dispose"/> if the member could not be started.</summary>
+    /// <summary>Opens the store. It may be called again after <see cref="Dispose"/>, if the member failed to start.</summary>
     /// <exception cref="StorageException">The store cannot be opened.</exception>
     internal void Open(IStorageDirectory directory)
     {
@@ -173,8 +173,8 @@ public sealed class KeyValueStateMachine
             if (!CommandCodec.IsCompaction(commands[i].Payload, commands[i].Format))
                 continue;
 
-            // Watches get the changes that precede a compaction, also those of the same batch. They may be committed already: a batch that
-            // finds the disk full is given again.
+            // Watches must get the changes that precede a compaction, even those of the same batch. These may already be committed, because a batch
+            // is applied again after it finds the disk full.
             if (i > from && commands[i - 1].Position.Index > Applied.Index)
                 ApplyFrom(commands[..i], from, results);
             from = i;
@@ -189,7 +189,7 @@ public sealed class KeyValueStateMachine
     bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) =>
         !_isCheckpointing && FitsCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
 
-    // The commands from an index on, in one transaction.
+    // Applies the commands from an index on, in one transaction.
     private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
     {
         IReadOnlyList<LeaseChange> leases;
@@ -198,7 +198,7 @@ public sealed class KeyValueStateMachine
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
             transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
-            // A batch that is not committed leaves the sessions in memory ahead of the store: then they are read anew.
+            // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
             SessionTable sessions = _sessionsOf == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
             TableJournal? journal = Journal;
             journal?.BeginBatch(Store);
@@ -230,7 +230,7 @@ public sealed class KeyValueStateMachine
         Interlocked.Add(ref _commandBytes, bytes);
         if (leases.Count > 0 || _clock.Index != clockBefore.Index)
             LeasesChanged?.Invoke(leases);
-        // The work keeps pace with the writing that makes it necessary.
+        // Cleanup keeps pace with the writes that make it necessary.
         Tidy(Math.Max(TidySteps / 4, commands.Length - from));
         Signal.Publish(Store.Revision);
     }
@@ -282,10 +282,8 @@ public sealed class KeyValueStateMachine
         CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? read) != OperationStatus.Done
         || read is not OperationCommand run || !run.Operation.Puts;
 
-    /// <summary>
-    /// Closes the store, with a last checkpoint so that the next start has all of it at once. Safety needs none: the log has it too.
-    /// </summary>
-    /// <param name="writesState">Whether that checkpoint is made.</param>
+    /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
+    /// <param name="writesState">Whether to write that checkpoint.</param>
     internal void Close(bool writesState)
     {
         try
@@ -295,7 +293,7 @@ public sealed class KeyValueStateMachine
         }
         catch (StorageException)
         {
-            // The next start applies it from the log, and meets what is wrong with the disk.
+            // The next start replays the log, and reports the disk error if it persists.
         }
         finally
         {
@@ -311,10 +309,10 @@ public sealed class KeyValueStateMachine
         _directory?.Dispose();
     }
 
-    /// <summary>Puts a verified copy of another member's store in the place of this one, between two reads.</summary>
+    /// <summary>Replaces the store with a verified copy of another member's store, while no read is running.</summary>
     internal void Replace(StoreRestore copy)
     {
-        // Readers first: one of them may be about to write a checkpoint.
+        // Wait for the readers before taking the lock, because one of them may be about to write a checkpoint.
         Readers.Pause();
         try
         {
@@ -350,7 +348,7 @@ public sealed class KeyValueStateMachine
         }
     }
 
-    // What finds no room can wait, and must: the batch before it is committed.
+    // A full disk postpones the cleanup. It must not fail the preceding batch, which is already committed.
     private bool Tidy(int steps)
     {
         try

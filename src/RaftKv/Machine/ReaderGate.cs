@@ -1,8 +1,6 @@
 namespace RaftKv.Machine;
 
-/// <summary>
-/// Counts who reads the store's files, so that replacing and closing wait for the last reader and let no new one in meanwhile.
-/// </summary>
+/// <summary>Counts the readers of the store's files. Replacing or closing the store waits for current readers, and keeps new ones out.</summary>
 internal sealed class ReaderGate
 {
     private readonly object _gate = new();
@@ -12,7 +10,7 @@ internal sealed class ReaderGate
     private bool _paused;
     private bool _closed;
 
-    /// <summary>Lets a reader in, after a pause if there is one; each entry is followed by one <see cref="Leave"/>.</summary>
+    /// <summary>Admits a reader, and blocks while the gate is paused. Each call must be followed by one <see cref="Leave"/>.</summary>
     /// <exception cref="ObjectDisposedException">The store was closed.</exception>
     public void Enter()
     {
@@ -29,7 +27,7 @@ internal sealed class ReaderGate
     /// <summary>Whether a reader has entered since the last call.</summary>
     public bool TakeEntered() => Interlocked.Exchange(ref _wasEntered, false);
 
-    /// <summary>A reader that was let in has finished.</summary>
+    /// <summary>Called when an admitted reader has finished.</summary>
     public void Leave()
     {
         lock (_gate)
@@ -43,7 +41,7 @@ internal sealed class ReaderGate
         }
     }
 
-    /// <summary>Lets nobody in and returns when nobody is inside; readers wait until <see cref="Resume"/>.</summary>
+    /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>
     public void Pause()
     {
         lock (_gate)
@@ -54,7 +52,7 @@ internal sealed class ReaderGate
         }
     }
 
-    /// <summary>Lets readers in again.</summary>
+    /// <summary>Admits readers again.</summary>
     public void Resume()
     {
         lock (_gate)
@@ -64,7 +62,7 @@ internal sealed class ReaderGate
         }
     }
 
-    /// <summary>Lets nobody in any more and completes when nobody is left inside.</summary>
+    /// <summary>Rejects new readers permanently, and completes when all current readers have left.</summary>
     public Task CloseAsync()
     {
         lock (_gate)

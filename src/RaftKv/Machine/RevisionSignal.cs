@@ -1,48 +1,48 @@
 namespace RaftKv.Machine;
 
-/// <summary>Tells any number of waiters that the store has reached a revision. Nothing is queued: who is late reads the store.</summary>
-/// <param name="continuesInline">Whether waiters go on inside <see cref="Publish"/>, for simulations on one thread.</param>
+/// <summary>Notifies waiters that the store has reached a revision. Nothing is queued: a late waiter reads the store.</summary>
+/// <param name="continuesInline">Whether waiters continue inside <see cref="Publish"/>, for single-threaded simulations.</param>
 internal sealed class RevisionSignal(bool continuesInline = false)
 {
     private readonly Lock _gate = new();
     private readonly TaskCreationOptions _waiting =
         continuesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
 
-    // One task for each: of several that wait for the same one, the runtime lets only one go on inline.
+    // Each waiter has its own task, because the runtime runs only one continuation of a task inline.
     private LinkedList<TaskCompletionSource> _waiters = new();
     private Exception? _closedBy;
     private long _revision;
     private long _restarts;
 
-    /// <summary>Called with the revision of a store that took the place of this one, before anything is written to it.</summary>
+    /// <summary>Called with the new store's revision when the store was replaced, before anything is written to it.</summary>
     public Action<long>? Restarted { get; set; }
 
     /// <summary>Called once the signal is closed.</summary>
     public Action? Closed { get; set; }
 
-    /// <summary>Raised in place after each new revision, after a restart and when the signal is closed. Handlers only hand work on.</summary>
+    /// <summary>
+    /// Raised synchronously after each new revision, after a restart and when the signal is closed. Handlers must only schedule work.
+    /// </summary>
     public event Action? Moved;
 
-    /// <summary>The newest revision that was announced.</summary>
+    /// <summary>The newest published revision.</summary>
     public long Revision => Volatile.Read(ref _revision);
 
-    /// <summary>Whether anybody waits for new revisions, as of some moment.</summary>
+    /// <summary>Whether anyone waits for new revisions. The result may be stale.</summary>
     public bool HasListeners => _waiters.Count > 0 || Moved is not null;
 
-    /// <summary>How often another store took the place of this one.</summary>
+    /// <summary>How often the store was replaced.</summary>
     public long Restarts => Volatile.Read(ref _restarts);
 
-    /// <summary>Why the signal is closed; null while it is not.</summary>
+    /// <summary>The reason why the signal was closed, or null while it is open.</summary>
     public Exception? ClosedBy => Volatile.Read(ref _closedBy);
 
-    /// <summary>
-    /// Completes when the revision has been reached, at once if it has, when another store took the place of this one, or when the signal is closed.
-    /// </summary>
-    /// <returns>Why the signal is closed; null while it is not.</returns>
+    /// <summary>Completes when the revision is reached, the store is replaced, or the signal is closed.</summary>
+    /// <returns>The reason why the signal was closed, or null while it is open.</returns>
     public Task<Exception?> ReachAsync(long revision, CancellationToken cancellationToken) => ReachAsync(revision, Restarts, cancellationToken);
 
     /// <param name="revision">The revision.</param>
-    /// <param name="restarts">What <see cref="Restarts"/> was when the revision was chosen.</param>
+    /// <param name="restarts">The value of <see cref="Restarts"/> when the revision was chosen.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="ReachAsync(long, CancellationToken)"/>
     public async Task<Exception?> ReachAsync(long revision, long restarts, CancellationToken cancellationToken)
@@ -67,8 +67,8 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         }
     }
 
-    /// <summary>Lets time pass; less when the signal is closed or another store takes the place of this one.</summary>
-    /// <returns>Why the signal is closed; null while it is not.</returns>
+    /// <summary>Waits for a time. It returns early if the signal is closed or the store is replaced.</summary>
+    /// <returns>The reason why the signal was closed, or null while it is open.</returns>
     public async Task<Exception?> PauseAsync(TimeSpan length, TimeProvider time)
     {
         using CancellationTokenSource over = new(length, time);
@@ -76,7 +76,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         return ClosedBy;
     }
 
-    /// <summary>Announces a revision. Waiters go on elsewhere in production; the caller, the apply worker, is not held up.</summary>
+    /// <summary>Publishes a revision. In production, waiters continue on other threads, so they do not delay the apply worker.</summary>
     public void Publish(long revision)
     {
         LinkedList<TaskCompletionSource>? waiters;
@@ -90,7 +90,9 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         Wake(waiters);
     }
 
-    /// <summary>Announces the revision of another store in this one's place, which may be older: it is reached again.</summary>
+    /// <summary>
+    /// Publishes the revision of a store that has replaced the previous one. The revision may be lower, until the store catches up.
+    /// </summary>
     public void Restart(long revision)
     {
         LinkedList<TaskCompletionSource>? waiters;
@@ -104,7 +106,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         Wake(waiters);
     }
 
-    /// <summary>Ends all waiting, now and later, with the given reason.</summary>
+    /// <summary>Ends all current and future waits with the given reason.</summary>
     public void Close(Exception reason)
     {
         LinkedList<TaskCompletionSource>? waiters;
@@ -133,7 +135,7 @@ internal sealed class RevisionSignal(bool continuesInline = false)
         return waiters;
     }
 
-    // One that gave up waits no more.
+    // Removes a waiter that was canceled.
     private void Forget(LinkedListNode<TaskCompletionSource> waiter)
     {
         lock (_gate)

@@ -2,10 +2,10 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>The state that one batch of commands is building, for the operations of the batch.</summary>
+/// <summary>The uncommitted state of one batch, as its operations read and write it.</summary>
 /// <param name="transaction">The batch.</param>
-/// <param name="leases">The leases, as the batch leaves them.</param>
-/// <param name="goesOn">Called between parts of what may take long; throws when the batch is to be given up.</param>
+/// <param name="leases">The leases, including the batch's changes.</param>
+/// <param name="goesOn">Called between the steps of long work. It throws to abandon the batch.</param>
 internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases leases, Action? goesOn = null) : IStoreView, IStoreWriter
 {
     // About a millisecond of work.

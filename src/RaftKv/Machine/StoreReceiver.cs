@@ -4,7 +4,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>Takes another member's store beside the one in use, and replaces that at the end.</summary>
+/// <summary>Receives a snapshot of another member's store next to the current store, and then replaces the current store.</summary>
 internal sealed class StoreReceiver(KeyValueStateMachine machine, IStorageDirectory directory) : IMachineReceiver
 {
     private StoreRestore? _copy;

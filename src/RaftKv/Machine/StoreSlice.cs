@@ -9,8 +9,9 @@ namespace RaftKv.Machine;
 
 /// <summary>A slice of the store as of one batch. The store is neither replaced nor closed while it is open.</summary>
 /// <remarks>
-/// First come the keys and their history (<see cref="MvccReadTransaction.HashSlice"/>), then leases, records and sessions. A
-/// place among these is 1 byte, 3, and the name of the last blob before it. Names and blobs are hashed behind their lengths, 4 bytes little-endian.
+/// Slices cover the keys and their history (<see cref="MvccReadTransaction.HashSlice"/>), and then the blobs: leases, records and sessions. A
+/// position among the blobs is the byte 3, followed by the name of the preceding blob. Each name and blob is hashed with a 4-byte little-endian
+/// length prefix.
 /// </remarks>
 internal sealed class StoreSlice : IMachineSlice
 {
@@ -31,7 +32,7 @@ internal sealed class StoreSlice : IMachineSlice
 
     /// <param name="machine">The store.</param>
     /// <param name="from">Where the slice begins.</param>
-    /// <param name="format">The machine's format that is active there: members that speak an earlier one alone know of keys only.</param>
+    /// <param name="format">The active machine format. Blobs are hashed only from format 2 on, because older members hash only keys.</param>
     public static StoreSlice Open(KeyValueStateMachine machine, ReadOnlyMemory<byte> from, int format)
     {
         machine.Readers.Enter();

@@ -5,7 +5,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>The store as of one checkpoint, on its way to another member.</summary>
+/// <summary>The store as of one checkpoint, for transfer to another member.</summary>
 internal sealed class StoreSnapshot(StoreBackup backup) : IMachineSnapshot, IVerifiableSnapshot
 {
     public LogPosition Position => new(new Term(backup.Position.Term), new LogIndex(backup.Position.Index));

@@ -3,16 +3,16 @@ using RaftKv.Transactions;
 namespace RaftKv.Machine;
 
 /// <summary>
-/// How large the answer to a command would be, worked out before anything is written and without reading a value. It follows from the
-/// command and the state alone, so that all members come to the same.
+/// Computes the size of a command's response before any write, and without reading values. The size depends only on the command and the state, so all
+/// members agree on it.
 /// </summary>
-/// <remarks>A pair counts its key, its value and <see cref="PairBytes"/>, for what small pairs take in memory.</remarks>
+/// <remarks>A pair counts as its key, its value and <see cref="PairBytes"/>, which accounts for the memory of small pairs.</remarks>
 internal sealed class AnswerSize
 {
-    /// <summary>The largest answer: twice the largest request. Part of the format: every member must have the same.</summary>
+    /// <summary>The maximum response size: twice the largest request. It is part of the format, so it must be equal on all members.</summary>
     public const long BytesMax = 32 * 1024 * 1024;
 
-    /// <summary>What a pair counts beside its key and its value.</summary>
+    /// <summary>The overhead of a pair, in addition to its key and value.</summary>
     public const int PairBytes = Storage.Mvcc.RangeResult.PairBytes;
 
     private readonly IStoreView _view;
@@ -22,7 +22,7 @@ internal sealed class AnswerSize
 
     private AnswerSize(IStoreView view) => _view = view;
 
-    /// <summary>The size; anything above <see cref="BytesMax"/> where it is exceeded. The path is left at its end.</summary>
+    /// <summary>Returns the size. Counting stops once it exceeds <see cref="BytesMax"/>. The path is left at its end.</summary>
     public static long Of(Operation operation, BranchPath path, IStoreView view)
     {
         AnswerSize size = new(view);
@@ -30,7 +30,7 @@ internal sealed class AnswerSize
         return size._bytes;
     }
 
-    /// <summary>Most pairs that an answer can have, whatever the state.</summary>
+    /// <summary>The maximum number of pairs in the response, in any state of the store.</summary>
     public static long PairsMax(Operation operation) => operation switch
     {
         PutOperation put => put.ReturnPrevious ? 1 : 0,
@@ -85,7 +85,7 @@ internal sealed class AnswerSize
         }
     }
 
-    // Which ones are chosen is known only once all were read and sorted: no more than the largest.
+    // The selected pairs are known only after reading and sorting all of them, so the largest pairs serve as an upper bound.
     private void AddChosen(RangeOperation range)
     {
         IEnumerable<long> stored = Queries.Keys(_view, range.Keys, range.Revision)
@@ -100,7 +100,7 @@ internal sealed class AnswerSize
         }
     }
 
-    // What is stored, without what the command has deleted by then, and what it has put by then in its place among the others.
+    // Merges the stored pairs with the command's earlier puts and deletions, in key order.
     private void AddNewest(KeyRange keys, int limit, bool keysOnly)
     {
         int left = limit > 0 ? limit : int.MaxValue;

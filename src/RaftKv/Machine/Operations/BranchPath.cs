@@ -3,12 +3,12 @@ using RaftKv.Transactions;
 namespace RaftKv.Machine;
 
 /// <summary>
-/// Which branch each transaction of a nest takes, outermost first, in the order in which they run. All of it is decided before
-/// anything is written, so that no condition sees a write of its own transaction.
+/// The branch that each nested transaction takes, in execution order. All conditions are evaluated before any write, so that no condition sees a
+/// write of its own transaction.
 /// </summary>
 internal sealed class BranchPath
 {
-    // Of what holds no transaction, which is most: it is never asked for a branch.
+    // Shared by all operations that are not transactions. It is never asked for a branch.
     private static readonly BranchPath Straight = new();
 
     private readonly List<bool> _holds = [];
@@ -18,7 +18,7 @@ internal sealed class BranchPath
     {
     }
 
-    /// <summary>Judges the conditions of an operation and of everything that will run inside it.</summary>
+    /// <summary>Evaluates the conditions of an operation, and of all nested transactions that will run.</summary>
     public static BranchPath Of(Operation operation, IStoreView view)
     {
         if (operation is not TransactionOperation)
@@ -28,10 +28,10 @@ internal sealed class BranchPath
         return path;
     }
 
-    /// <summary>Whether the conditions of the next transaction hold; transactions are asked for in the order in which they run.</summary>
+    /// <summary>Whether the conditions of the next transaction in execution order are true.</summary>
     public bool Next() => _holds[_position++];
 
-    /// <summary>Goes back to the outermost transaction.</summary>
+    /// <summary>Rewinds to the outermost transaction.</summary>
     public BranchPath FromStart()
     {
         if (this != Straight)
@@ -53,7 +53,7 @@ internal sealed class BranchPath
             Judge(inner, view);
     }
 
-    // One value at a time: a range may hold more than fits memory.
+    // Reads one value at a time, because a range may not fit in memory.
     private static bool Holds(Compare compare, IStoreView view)
     {
         bool isValue = compare.Target == CompareTarget.Value;

@@ -2,10 +2,10 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>What an operation reads: a snapshot, or the state that a batch of commands is building.</summary>
+/// <summary>The state that an operation reads: a snapshot, or the uncommitted state of a batch.</summary>
 internal interface IStoreView
 {
-    /// <summary>The newest revision; inside a command that has changed something, the one the command makes.</summary>
+    /// <summary>The newest revision. Once the running command has changed a key, this is the command's revision.</summary>
     long Revision { get; }
 
     /// <summary>The oldest revision that can be read.</summary>
@@ -13,6 +13,6 @@ internal interface IStoreView
 
     Storage.Mvcc.RangeResult Range(RangeQuery query);
 
-    /// <summary>Whether a lease lives.</summary>
+    /// <summary>Whether a lease exists.</summary>
     bool HasLease(long id);
 }

@@ -1,6 +1,6 @@
 namespace RaftKv.Machine;
 
-/// <summary>What an operation changes. The first change of a command makes a new revision; the others join it.</summary>
+/// <summary>The writes of an operation. A command's first change creates a revision, and its other changes share that revision.</summary>
 internal interface IStoreWriter
 {
     void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease);

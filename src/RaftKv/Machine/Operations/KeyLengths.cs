@@ -2,7 +2,7 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Machine;
 
-/// <summary>Looks for keys that the store could not hold, in every branch, so that the answer does not depend on which one runs.</summary>
+/// <summary>Checks for keys that are too long for the store. It checks every branch, so that the result does not depend on which one runs.</summary>
 internal static class KeyLengths
 {
     public static bool AllWithin(Operation operation, int bytesMax) => operation switch

@@ -6,24 +6,24 @@ using RaftKv.Transactions;
 namespace RaftKv.Machine;
 
 /// <summary>
-/// Runs one operation with all that is nested in it: conditions first, then a look at the revisions it wants to read and at the size of its
-/// answer, then the steps in order, each seeing what those before it wrote. What cannot be had ends the run before anything is written.
+/// Runs one operation, including nested ones. It evaluates the conditions, validates the requested revisions and the response size, and then runs the
+/// steps in order. Each step sees the writes of earlier steps. A rejected operation writes nothing.
 /// </summary>
 internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
 {
     // All puts of a transaction that return no pair have the same result.
     private PutResult? _put;
 
-    // Of a transaction that only reads; below 0 once its answer is too large.
+    // The response budget of a read-only transaction. It is negative once the response is too large.
     private long _readBytesLeft = long.MaxValue;
 
     /// <summary>
-    /// How many bytes of large answers may still be built. Beyond it a command runs all the same, and its caller learns no more than that. This is
-    /// one member's own matter: no session keeps such an answer.
+    /// How many bytes of large responses may still be built. Beyond that, a command is still applied, but its caller gets no response data. The limit
+    /// may differ between members, because sessions never keep large responses.
     /// </summary>
     public long AnswerBytesLeft { get; set; } = long.MaxValue;
 
-    /// <summary>Runs a transaction that only reads on a snapshot.</summary>
+    /// <summary>Runs a read-only transaction on a snapshot.</summary>
     public static StoreResult Read(MvccReadTransaction snapshot, Transaction transaction, long answerBytesMax, CreationIndex? index = null)
     {
         OperationRunner runner = new(new SnapshotView(snapshot, index), writer: null) { _readBytesLeft = answerBytesMax };
@@ -31,13 +31,13 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         return runner._readBytesLeft < 0 ? runner.Refuse(StoreStatus.AnswerTooLarge, 0) : result;
     }
 
-    /// <summary>Runs an operation of the log.</summary>
+    /// <summary>Runs an operation from the log.</summary>
     /// <param name="operation">The operation.</param>
-    /// <param name="format">The machine's format where it stands.</param>
+    /// <param name="format">The machine format that is active at its log entry.</param>
     /// <param name="isAwaited">
-    /// Whether anybody waits for the answer; when not, nothing is read for it, and the result says only whether the operation ran.
+    /// Whether a caller waits for the response. If not, the reads are skipped, and the result reports only whether the operation ran.
     /// </param>
-    /// <param name="isStamped">Whether a session keeps the answer, if it is small: then it is built on every member.</param>
+    /// <param name="isStamped">Whether a session keeps the response if it is small. Every member must then build it.</param>
     public StoreResult Run(Operation operation, int format, bool isAwaited, bool isStamped = false)
     {
         BranchPath path = BranchPath.Of(operation, view);
@@ -83,7 +83,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         Operation = operation,
     };
 
-    /// <summary>What a plain put is answered once it has run.</summary>
+    /// <summary>The result of a plain put that has just been applied.</summary>
     public StoreResult Put() => new()
     {
         Status = StoreStatus.Applied,
@@ -108,7 +108,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         return Done(Execute(operation, path.FromStart()));
     }
 
-    // Looks through what is about to run for what cannot be had.
+    // Checks that the revisions, leases and keys that the selected branches need exist.
     private StoreResult? Refusal(Operation operation, BranchPath path)
     {
         switch (operation)
@@ -140,7 +140,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         _ => throw new UnreachableException(),
     };
 
-    // As Execute, without an answer: nothing is read.
+    // Like Execute, but skips the reads and builds no response.
     private void Write(Operation operation, BranchPath path)
     {
         Invariant.Check(writer is not null);

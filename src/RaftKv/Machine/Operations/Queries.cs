@@ -2,18 +2,18 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>Translates between the façade's words and the store's.</summary>
+/// <summary>Converts between the public API's types and those of the MVCC store.</summary>
 internal static class Queries
 {
     private static readonly byte[] NoEnd = [0];
 
-    // Keys taken at once where only keys are looked at.
+    // The page size of scans that read only keys.
     private const int KeysAtOnce = 256;
 
-    // Where a range that holds nothing begins and ends. Not one zero byte: as an end that would mean that there is none.
+    // The start and end of an empty range. It is not a zero byte, because that end means an unbounded range.
     private static readonly byte[] Nowhere = [1];
 
-    /// <summary>Asks for pairs, and not how many more there are.</summary>
+    /// <summary>A query for pairs that skips counting the rest of the range.</summary>
     public static RangeQuery Page(KeyRange keys, long revision, int limit, bool keysOnly, long bytesMax = 0) => new()
     {
         BytesMax = bytesMax,
@@ -42,7 +42,7 @@ internal static class Queries
         CreateRevisionMax = options.CreateRevisionMax,
     };
 
-    /// <summary>Asks for the next pairs of a range that is read in parts, in the order of keys.</summary>
+    /// <summary>A query for the next page of a range, in key order.</summary>
     public static RangeQuery Part(KeyRange rest, RangeOptions options, long limit, bool keysOnly, long bytesMax, Memory<byte> buffer) => new()
     {
         Key = Start(rest),
@@ -62,7 +62,7 @@ internal static class Queries
     public static RangeQuery Count(KeyRange keys, long revision) =>
         new() { Key = Start(keys), RangeEnd = End(keys), Revision = revision, CountOnly = true };
 
-    /// <summary>The pairs of a range without their values, in key order; only a few are in memory at once.</summary>
+    /// <summary>Enumerates the pairs of a range without their values, in key order. Only one page is in memory at a time.</summary>
     public static IEnumerable<Storage.Mvcc.KeyValue> Keys(IStoreView view, KeyRange keys, long revision)
     {
         for (KeyRange? rest = keys; rest is not null;)
@@ -74,17 +74,17 @@ internal static class Queries
         }
     }
 
-    /// <summary>Whether a key is there.</summary>
+    /// <summary>Whether a key exists.</summary>
     public static bool Has(IStoreView view, ReadOnlyMemory<byte> key) => view.Range(new RangeQuery { Key = key, KeysOnly = true }).Items.Count > 0;
 
-    /// <summary>The newest value of a key that is there.</summary>
+    /// <summary>The newest value of an existing key.</summary>
     public static ReadOnlyMemory<byte> Value(IStoreView view, ReadOnlyMemory<byte> key) =>
         view.Range(new RangeQuery { Key = key }).Items[0].Value;
 
-    /// <summary>The start of a range as the store writes it.</summary>
+    /// <summary>The start of a range in the store's encoding.</summary>
     public static ReadOnlyMemory<byte> Start(KeyRange keys) => IsAmbiguous(keys) ? Nowhere : keys.Start;
 
-    /// <summary>The end of a range as the store writes it: none for a single key, one zero byte for no end.</summary>
+    /// <summary>The end of a range in the store's encoding: empty for a single key, and one zero byte for an unbounded range.</summary>
     public static ReadOnlyMemory<byte> End(KeyRange keys)
     {
         if (keys.IsSingle)
@@ -125,7 +125,7 @@ internal static class Queries
         Lease = found.Lease,
     };
 
-    // An end that the store would take for none, or for a single key, is at or before every start: the range holds nothing.
+    // The store would read such an end as unbounded or as a single key. It sorts at or before every start, so the range is empty.
     private static bool IsAmbiguous(KeyRange keys) =>
         !keys.IsSingle && keys.End is { } end && (end.IsEmpty || (end.Length == 1 && end.Span[0] == 0));
 }

@@ -3,36 +3,36 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>What the machine remembers of a session: the last write of each of its places, in groups that are stored together.</summary>
+/// <summary>The replicated state of a session: the last write of each slot. Slots are stored in groups.</summary>
 internal sealed class Session(long id)
 {
     private const int GroupSlots = 64;
 
-    // What a place takes in memory beside the answer.
+    // The memory of a slot, excluding its response.
     private const int SlotBytes = 48;
 
     private readonly List<SessionSlot> _slots = [];
 
-    // By group, so that what is stored of one does not depend on how entries fell into batches.
+    // The last log entry of each group. It is kept per group, so that the stored bytes do not depend on how entries were batched.
     private readonly List<long> _usedAt = [];
     private readonly List<int> _changed = [];
 
     public long Id => id;
 
-    /// <summary>The log entry that used it last.</summary>
+    /// <summary>The last log entry that used the session.</summary>
     public long LastUsed { get; private set; }
 
-    /// <summary>The answers that are kept, in bytes.</summary>
+    /// <summary>The size of the kept responses, in bytes.</summary>
     public long AnswerBytes { get; private set; }
 
-    /// <summary>What the session takes in memory, in bytes: the same on every member.</summary>
+    /// <summary>The session's memory, in bytes. It is the same on every member.</summary>
     public long Bytes => AnswerBytes + (_slots.Count * SlotBytes);
 
     public int Groups => (_slots.Count + GroupSlots - 1) / GroupSlots;
 
     public SessionSlot this[int slot] => slot < _slots.Count ? _slots[slot] : default;
 
-    /// <summary>Notes the last write of a place; true when it is the first change since <see cref="Store"/>.</summary>
+    /// <summary>Records the last write of a slot. Returns true for the first change since <see cref="Store"/>.</summary>
     public bool Set(int slot, in SessionSlot last, long entry)
     {
         while (_slots.Count <= slot)
@@ -47,9 +47,9 @@ internal sealed class Session(long id)
         return place < 0 && _changed.Count == 1;
     }
 
-    /// <summary>Puts the groups that have changed into the store, each as a blob.</summary>
+    /// <summary>Writes each changed group to the store as a blob.</summary>
     /// <param name="transaction">The batch that changed them.</param>
-    /// <param name="writer">Writes them, one after the other into the same memory.</param>
+    /// <param name="writer">The writer, whose buffer is reused for each group.</param>
     public void Store(MvccWriteTransaction transaction, WireWriter writer)
     {
         foreach (int group in _changed)
@@ -63,7 +63,7 @@ internal sealed class Session(long id)
         _changed.Clear();
     }
 
-    /// <summary>Takes a group as it was stored.</summary>
+    /// <summary>Loads a stored group.</summary>
     public void Load(int group, ReadOnlyMemory<byte> blob)
     {
         WireReader reader = new(blob);

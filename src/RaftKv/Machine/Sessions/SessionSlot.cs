@@ -4,10 +4,10 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Machine;
 
-/// <summary>The last write that had a place in a session, with what it was answered.</summary>
+/// <summary>The last write in one slot of a session, and its response.</summary>
 internal struct SessionSlot
 {
-    /// <summary>Answers beyond it are not kept: a retry learns only that the write has run, and its <see cref="WriteEffect"/>.</summary>
+    /// <summary>Larger responses are not kept. A retry then learns only that the write was applied, and its <see cref="WriteEffect"/>.</summary>
     public const int AnswerBytesMax = 1024;
 
     private const byte PutKind = 0;
@@ -19,17 +19,17 @@ internal struct SessionSlot
 
     private byte _kind;
 
-    // What the kind becomes if the answer is dropped, which is decided before the slot is stored.
+    // The kind to use if the response is dropped, which is decided before the slot is stored.
     private byte _lostKind;
 
-    // The revision of a plain put, which is most of them.
+    // The revision. It is the whole response of a plain put, the most common write.
     private long _revision;
     private ReadOnlyMemory<byte> _answer;
 
-    /// <summary>Which one it was; 0 when there was none.</summary>
+    /// <summary>The write's sequence number, or 0 if the slot is unused.</summary>
     public long Sequence { get; private set; }
 
-    /// <summary>What the answer takes; none for a plain put.</summary>
+    /// <summary>The size of the kept response. It is 0 for a plain put.</summary>
     public readonly int AnswerBytes => _answer.Length;
 
     public static SessionSlot Of(long sequence, in StoreResult result, WriteEffect effect = WriteEffect.Unknown)
@@ -45,11 +45,11 @@ internal struct SessionSlot
         return slot._answer.Length > AnswerBytesMax ? slot.WithoutAnswer() : slot;
     }
 
-    /// <summary>The same write, of which is only known that it has happened. What it was refused for is always kept, which is little.</summary>
+    /// <summary>Drops the response, and keeps only that the write was applied. A rejection is small, and is always kept.</summary>
     public readonly SessionSlot WithoutAnswer() =>
         _kind == RefusedKind ? this : new SessionSlot { Sequence = Sequence, _revision = _revision, _kind = _lostKind, _lostKind = _lostKind };
 
-    /// <summary>What the write was answered.</summary>
+    /// <summary>The result to return for a retry of the write.</summary>
     /// <param name="compactedRevision">The oldest revision that can be read now.</param>
     public readonly StoreResult Answer(long compactedRevision)
     {

@@ -4,22 +4,22 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>
-/// The sessions that the machine remembers, the same on every member: in memory, and with each batch in the store, so that they come back after a
-/// restart and travel with state and backups.
+/// The sessions, which are identical on every member. They are cached in memory and written to the store with each batch, so they survive restarts
+/// and are part of snapshots and backups.
 /// </summary>
 /// <remarks>
-/// The session that has not written for longest is forgotten when there are more than <see cref="SessionsMax"/>, or when all together take more
-/// than <see cref="BytesMax"/>.
+/// The least recently used session is evicted when there are more than <see cref="SessionsMax"/>, or when their total size exceeds
+/// <see cref="BytesMax"/>.
 /// </remarks>
 internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
 {
-    /// <summary>Most sessions. Part of the format: every member must have the same.</summary>
+    /// <summary>The maximum number of sessions. It is part of the format, so it must be equal on all members.</summary>
     public const int SessionsMax = 1000;
 
-    /// <summary>What all sessions may take in memory, and about so much in the store. Part of the format.</summary>
+    /// <summary>The memory limit for all sessions, and roughly their limit in the store. It is part of the format.</summary>
     public const long BytesMax = 32 * 1024 * 1024;
 
-    /// <summary>What the answers of one session may take; of what comes beyond it is kept that it has happened. Part of the format.</summary>
+    /// <summary>The limit for one session's responses. Beyond it, a slot keeps only that its write was applied. It is part of the format.</summary>
     public const long AnswerBytesMax = 2 * 1024 * 1024;
 
     private const int PageBlobs = 1024;
@@ -29,7 +29,7 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     private readonly WireWriter _writer = new();
     private long _bytes;
 
-    /// <summary>Reads them from the store.</summary>
+    /// <summary>Loads the sessions from the store.</summary>
     public static SessionTable Load(MvccWriteTransaction transaction, int sessionsMax = SessionsMax)
     {
         SessionTable table = new(sessionsMax);
@@ -54,7 +54,7 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
 
     public Session? Find(long id) => _sessions.GetValueOrDefault(id);
 
-    /// <summary>Begins a session, in the place of the one that has not written for longest if there is no room.</summary>
+    /// <summary>Creates a session. If the table is full, it evicts the least recently used one.</summary>
     public Session Begin(long id, MvccWriteTransaction transaction)
     {
         if (_sessions.Count == sessionsMax)
@@ -64,7 +64,7 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         return begun;
     }
 
-    /// <summary>Notes the last write of a place in a session, with the log entry that it was.</summary>
+    /// <summary>Records the last write of a session's slot, and its log entry.</summary>
     public void Set(Session session, int slot, in SessionSlot last, long entry, MvccWriteTransaction transaction)
     {
         long before = session.Bytes;
@@ -72,12 +72,12 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
         if (session.Set(slot, hasRoom ? last : last.WithoutAnswer(), entry))
             _changed.Add(session);
         _bytes += session.Bytes - before;
-        // One alone is never too large, so it is another one that goes.
+        // A single session never exceeds the limit, so the current one is not evicted.
         while (_bytes > BytesMax)
             ForgetOldest(transaction);
     }
 
-    /// <summary>Puts into the store what the batch has changed.</summary>
+    /// <summary>Writes the sessions that the batch has changed to the store.</summary>
     public void Store(MvccWriteTransaction transaction)
     {
         foreach (Session session in _changed)

@@ -4,17 +4,17 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>
-/// Applies the pieces of a backup that a new cluster's leader sends through the log. So all members get one state, whatever their own folders
-/// hold, and a store that has ever held a key gets none.
+/// Applies the pieces of a backup that a new cluster's leader sends through the log. All members thus get the same state, whatever their own backup
+/// folders contain. A store that has ever held a key rejects the backup.
 /// </summary>
 internal static class BackupLoader
 {
-    /// <summary>The version of restored records: the entries that wrote them are in another log.</summary>
+    /// <summary>The version of restored records. Their original versions were indexes of another log.</summary>
     public const long RecordVersion = 1;
 
     /// <returns>
-    /// <see cref="StoreStatus.Applied"/>. Else nothing was changed: <see cref="StoreStatus.RecordChanged"/> for a piece that is not the next one,
-    /// <see cref="StoreStatus.Malformed"/> for one that is none.
+    /// <see cref="StoreStatus.Applied"/> on success. Otherwise nothing was changed: <see cref="StoreStatus.RecordChanged"/> means that the piece is
+    /// out of sequence, and <see cref="StoreStatus.Malformed"/> that it is invalid.
     /// </returns>
     public static StoreStatus Take(MvccWriteTransaction batch, StoredLeases leases, LoadCommand load, long index)
     {
@@ -46,7 +46,7 @@ internal static class BackupLoader
         batch.DeleteBlob(BlobNames.Load.Span);
     }
 
-    // All of a piece is judged before any of it is applied; null when the store would refuse a part.
+    // Validates the whole piece before any of it is applied. Returns null if the store would reject a part of it.
     private static LoadProgress? Read(LoadProgress before, ReadOnlyMemory<byte> piece, List<BackupEntry> entries)
     {
         ReadOnlyMemory<byte> rest = before.Rest.IsEmpty ? piece : (byte[])[.. before.Rest.Span, .. piece.Span];

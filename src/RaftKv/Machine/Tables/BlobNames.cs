@@ -4,7 +4,7 @@ using RaftKv.Housekeeping;
 
 namespace RaftKv.Machine;
 
-/// <summary>How the machine names what it keeps beside the keys: a byte for the kind, then what tells one from the other.</summary>
+/// <summary>The names of the blobs that the state machine stores besides the keys: one byte for the kind, followed by an identifier.</summary>
 internal static class BlobNames
 {
     private const byte LeaseKind = 1;
@@ -14,28 +14,28 @@ internal static class BlobNames
     private const byte LoadKind = 5;
     private const byte ClockKind = 6;
 
-    /// <summary>The longest name that the store takes.</summary>
+    /// <summary>The maximum length of a name.</summary>
     public const int BytesMax = 128;
 
-    /// <summary>What the names of all leases begin with.</summary>
+    /// <summary>The name prefix of all leases.</summary>
     public static ReadOnlyMemory<byte> Leases { get; } = new byte[] { LeaseKind };
 
-    /// <summary>What the names of the leases in <see cref="ExpiryLeaseIds"/> begin with.</summary>
+    /// <summary>The name prefix of the leases in <see cref="ExpiryLeaseIds"/>.</summary>
     public static ReadOnlyMemory<byte> ExpiryLeases { get; } = Lease(ExpiryLeaseIds.First).AsMemory(0, 1 + ExpiryLeaseIds.PrefixBytes);
 
     /// <summary>The name of the <see cref="ClockRecord"/>.</summary>
     public static ReadOnlyMemory<byte> Clock { get; } = new byte[] { ClockKind };
 
-    /// <summary>The name of a lease: its id, big endian.</summary>
+    /// <summary>The name of a lease: its ID, big-endian.</summary>
     public static byte[] Lease(long id) => Numbered(LeaseKind, id);
 
-    /// <summary>The lease of such a name.</summary>
+    /// <summary>Parses the ID from the name of a lease.</summary>
     public static long LeaseOf(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
 
-    /// <summary>What the names of all parts of sessions begin with.</summary>
+    /// <summary>The name prefix of all parts of sessions.</summary>
     public static ReadOnlyMemory<byte> Sessions { get; } = new byte[] { SessionKind };
 
-    /// <summary>The name of a part of a session: its id, big endian, and the number of the part, 4 bytes.</summary>
+    /// <summary>The name of a part of a session: the session ID and the 4-byte part number, big-endian.</summary>
     public static byte[] Session(long id, int part)
     {
         byte[] name = new byte[13];
@@ -44,26 +44,26 @@ internal static class BlobNames
         return name;
     }
 
-    /// <summary>The session and the part of such a name.</summary>
+    /// <summary>Parses the name of a part of a session.</summary>
     public static (long Id, int Part) SessionOf(ReadOnlySpan<byte> name) =>
         (BinaryPrimitives.ReadInt64BigEndian(name[1..]), BinaryPrimitives.ReadInt32BigEndian(name[9..]));
 
     /// <summary>The name of a record's blob.</summary>
     public static byte[] Record(ReadOnlySpan<byte> name) => [RecordKind, .. name];
 
-    /// <summary>The record of such a name.</summary>
+    /// <summary>Extracts a record's name from the name of its blob.</summary>
     public static ReadOnlySpan<byte> RecordOf(ReadOnlySpan<byte> name) => name[1..];
 
-    /// <summary>What the names of all alarms begin with.</summary>
+    /// <summary>The name prefix of all alarms.</summary>
     public static ReadOnlyMemory<byte> Alarms { get; } = new byte[] { AlarmKind };
 
-    /// <summary>The name of an alarm: its kind, and the member it was raised for, big endian.</summary>
+    /// <summary>The name of an alarm: its kind, and the big-endian ID of the member that it was raised for.</summary>
     public static byte[] Alarm(byte kind, long member) => [AlarmKind, .. Numbered(kind, member)];
 
-    /// <summary>The kind and the member of such a name.</summary>
+    /// <summary>Parses the name of an alarm.</summary>
     public static (byte Kind, long Member) AlarmOf(ReadOnlySpan<byte> name) => (name[1], BinaryPrimitives.ReadInt64BigEndian(name[2..]));
 
-    /// <summary>The name under which a restore notes how far it is.</summary>
+    /// <summary>The name of the <see cref="LoadProgress"/> of a restore.</summary>
     public static ReadOnlyMemory<byte> Load { get; } = new byte[] { LoadKind };
 
     private static byte[] Numbered(byte kind, long number)

@@ -1,6 +1,6 @@
 namespace RaftKv.Machine;
 
-/// <summary>A lease that was granted, or one that is there no more.</summary>
+/// <summary>A lease that was granted, was revoked or has expired.</summary>
 /// <param name="Id">The lease.</param>
-/// <param name="Record">What it is; null when it is gone.</param>
+/// <param name="Record">The lease's state, or null if it no longer exists.</param>
 internal readonly record struct LeaseChange(long Id, LeaseRecord? Record);

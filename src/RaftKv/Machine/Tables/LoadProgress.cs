@@ -2,19 +2,19 @@ using RaftKv.Commands;
 
 namespace RaftKv.Machine;
 
-/// <summary>How far a restore through the log is. It is in the store from the first piece until the last, so that any leader can go on.</summary>
+/// <summary>The progress of a restore through the log. It is stored from the first piece until the last, so that any leader can resume.</summary>
 internal sealed class LoadProgress
 {
     /// <inheritdoc cref="LoadCommand.Source"/>
     public required ReadOnlyMemory<byte> Source { get; init; }
 
-    /// <summary>How many bytes have come.</summary>
+    /// <summary>The number of bytes applied so far.</summary>
     public long Offset { get; init; }
 
-    /// <summary>The store's revision after them. Any other shows that somebody has written meanwhile.</summary>
+    /// <summary>The store's revision after those bytes. A different revision shows that another write has intervened.</summary>
     public long Revision { get; init; } = 1;
 
-    /// <summary>The least order that a further version of that revision may have.</summary>
+    /// <summary>The lowest order that the next version within that revision may have.</summary>
     public int NextOrder { get; init; } = int.MaxValue;
 
     /// <summary>The beginning of an entry whose end is in the next piece.</summary>

@@ -5,15 +5,15 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>The alarms as one batch of commands finds and leaves them, equal on all members.</summary>
+/// <summary>The alarms as one batch reads and changes them. They are identical on all members.</summary>
 /// <param name="transaction">The batch.</param>
-/// <param name="current">Those that are on at its beginning, as <see cref="ReadAll(MvccStore)"/> has them.</param>
+/// <param name="current">The active alarms at the start of the batch, as <see cref="ReadAll(MvccStore)"/> returns them.</param>
 internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyList<StoreAlarm> current)
 {
-    /// <summary>Those that are on.</summary>
+    /// <summary>The active alarms.</summary>
     public IReadOnlyList<StoreAlarm> Current { get; private set; } = current;
 
-    /// <summary>What forbids puts and grants; 0 when nothing does.</summary>
+    /// <summary>The kind of the alarm that blocks puts and grants, or 0 if there is none.</summary>
     public AlarmKind Forbidding => Current.Count == 0 ? 0 : Current[0].Kind;
 
     /// <summary>The alarms of a store, by kind and member.</summary>
@@ -27,7 +27,7 @@ internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyLi
     public static List<StoreAlarm> ReadAll(MvccReadTransaction view) =>
         [.. view.ListBlobs(BlobNames.Alarms.Span, default, int.MaxValue).Select(Read)];
 
-    /// <summary>Turns an alarm on or off. One that is on already stays as it is.</summary>
+    /// <summary>Raises or clears an alarm. Raising an active alarm changes nothing.</summary>
     public void Change(ChangeAlarmCommand change)
     {
         StoreAlarm alarm = change.Alarm;
@@ -39,14 +39,14 @@ internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyLi
         LookAgain();
     }
 
-    /// <summary>Some may have been placed or deleted as they are.</summary>
+    /// <summary>Reloads the alarms after their blobs may have changed.</summary>
     public void LookAgain() => Current = ReadAll(transaction);
 
-    /// <summary>The alarms as a batch finds or leaves them.</summary>
+    /// <summary>The alarms, including the batch's changes.</summary>
     public static List<StoreAlarm> ReadAll(MvccWriteTransaction batch) =>
         [.. batch.ListBlobs(BlobNames.Alarms.Span, default, int.MaxValue).Select(Read)];
 
-    /// <summary>What is stored under an alarm's name.</summary>
+    /// <summary>Encodes the value of an alarm's blob.</summary>
     public static byte[] Write(StoreAlarm alarm) => [alarm.EndsByItself ? (byte)1 : (byte)0];
 
     private static StoreAlarm Read(NamedBlob blob)

@@ -4,9 +4,9 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>The leases as one batch of commands finds and leaves them, equal on all members. No clock is read here.</summary>
+/// <summary>The leases as one batch reads and changes them. They are identical on all members, because no clock is read here.</summary>
 /// <param name="transaction">The batch.</param>
-/// <param name="goesOn">Called between parts of what may take long; throws when the batch is to be given up.</param>
+/// <param name="goesOn">Called between the steps of long work. It throws to abandon the batch.</param>
 internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goesOn = null)
 {
     // A few milliseconds of work.
@@ -14,7 +14,7 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
 
     private readonly List<LeaseChange> _changes = [];
 
-    /// <summary>What the batch granted and ended, in order.</summary>
+    /// <summary>The leases that the batch granted or removed, in order.</summary>
     public IReadOnlyList<LeaseChange> Changes => _changes;
 
     /// <summary>The last reading of the clock in this batch, or null.</summary>
@@ -22,7 +22,7 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
 
     public bool Has(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
 
-    /// <summary>Grants a lease; false when there is one of that id.</summary>
+    /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
     public bool TryGrant(long id, long timeToLive, long grant)
     {
         if (Has(id))
@@ -33,7 +33,7 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
         return true;
     }
 
-    /// <summary>Ends a lease and deletes its keys, at one revision; false when there is none.</summary>
+    /// <summary>Removes a lease and deletes its keys at one revision. Returns false if the lease does not exist.</summary>
     public bool TryEnd(long id)
     {
         byte[] name = BlobNames.Lease(id);

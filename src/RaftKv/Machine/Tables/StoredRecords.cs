@@ -4,7 +4,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>The records as one batch of commands finds and leaves them: blobs that begin with their version, 8 bytes little endian.</summary>
+/// <summary>The records as one batch reads and changes them. Each is a blob that begins with its 8-byte little-endian version.</summary>
 internal sealed class StoredRecords(MvccWriteTransaction transaction)
 {
     private const int VersionBytes = 8;
@@ -16,9 +16,9 @@ internal sealed class StoredRecords(MvccWriteTransaction transaction)
         Value = blob[VersionBytes..],
     };
 
-    /// <summary>Changes records; false, and nothing is changed, when one has another version than it must.</summary>
-    /// <param name="changes">What is to become of them.</param>
-    /// <param name="version">The version that they have then: the place of the entry in the log.</param>
+    /// <summary>Changes records atomically. Returns false, and changes nothing, if any record does not have its expected version.</summary>
+    /// <param name="changes">The changes.</param>
+    /// <param name="version">The records' new version, which is the index of the log entry.</param>
     public bool TryChange(IReadOnlyList<RecordChange> changes, long version)
     {
         List<byte[]> names = [.. changes.Select(change => BlobNames.Record(KeyRange.Bytes(change.Name)))];
@@ -39,7 +39,7 @@ internal sealed class StoredRecords(MvccWriteTransaction transaction)
 
     private long VersionOf(byte[] name) => transaction.GetBlob(name) is { } blob ? BinaryPrimitives.ReadInt64LittleEndian(blob) : 0;
 
-    /// <summary>A record as it is stored.</summary>
+    /// <summary>Encodes a record as a blob.</summary>
     public static byte[] Write(ReadOnlySpan<byte> value, long version)
     {
         byte[] blob = new byte[VersionBytes + value.Length];

@@ -1,6 +1,6 @@
 namespace RaftKv.Machine;
 
-/// <summary>What a <see cref="TableChange"/> says. The numbers are stored in backups.</summary>
+/// <summary>The kind of a <see cref="TableChange"/>. The numbers are stored in backups.</summary>
 internal enum TableChangeKind : byte
 {
     RecordPut = 1,
@@ -8,7 +8,7 @@ internal enum TableChangeKind : byte
     LeaseGranted = 3,
     LeaseEnded = 4,
 
-    /// <summary>A key was put with an empty value, which the history cannot tell from a value that it has dropped.</summary>
+    /// <summary>A key was put with an empty value, which the history cannot distinguish from a dropped value.</summary>
     EmptyPut = 5,
 }
 
@@ -24,6 +24,6 @@ internal readonly record struct TableChange(TableChangeKind Kind, long Revision)
 
     public long Lease { get; init; }
 
-    /// <summary>Milliseconds.</summary>
+    /// <summary>A lease's time to live, in milliseconds.</summary>
     public long TimeToLive { get; init; }
 }

@@ -22,7 +22,9 @@ internal sealed class TableJournal(string ignoredRecord)
     private long _since;
     private long _index;
 
-    /// <summary>A batch begins. If the store was replaced, the journal starts again. If the last batch was dropped, so are its changes.</summary>
+    /// <summary>
+    /// Begins a batch. It resets the journal if the store was replaced, and discards the changes of a previous batch that was dropped.
+    /// </summary>
     public void BeginBatch(MvccStore store)
     {
         lock (_lock)
@@ -43,7 +45,7 @@ internal sealed class TableJournal(string ignoredRecord)
 
     public void BeginCommand(long index) => _index = index;
 
-    /// <summary>The command changes tables in a way that is not noted.</summary>
+    /// <summary>Called for a command whose changes are not recorded. The journal is then complete only after that command.</summary>
     public void Forget()
     {
         lock (_lock)
@@ -67,7 +69,9 @@ internal sealed class TableJournal(string ignoredRecord)
             Lease = change.Id, TimeToLive = change.Record?.TimeToLive ?? 0,
         });
 
-    /// <summary>Restores know the library's own keys, and objects write an empty one with every command, so these are left out.</summary>
+    /// <summary>
+    /// Records a put of an empty value. It skips the library's own keys: restores know them, and objects write one with every command.
+    /// </summary>
     public void NotePut(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
     {
         if (value.IsEmpty && !key.StartsWith("raftkv/"u8))

@@ -6,8 +6,8 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>
-/// Which old values are dropped. Each rule is a record, so all members have the same ones: the prefix of keys and that of values, each behind its
-/// length. A record there that is no rule changes nothing.
+/// The rules for which old values the history drops. Each rule is a record, so all members have the same rules. A rule consists of a key prefix and a
+/// value prefix, each length-prefixed. A record that is not a valid rule is ignored.
 /// </summary>
 internal static class TransientRecords
 {
