@@ -56,7 +56,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
     }
 
-    /// <summary>Creates a client over another network, scheduler or meter. Null stands for the real one.</summary>
+    /// <summary>Creates a client with a custom network, scheduler or meter. Null selects the real one.</summary>
     internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, Scheduler? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -193,7 +193,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         TxnRequest request = Requests.Transact(transaction);
         if (transaction is { Compares: [var first, ..], Success.Count: 0, Failure.Count: 0 })
         {
-            // etcd answers what has no operation from what one member knows.
+            // etcd serves a transaction without operations from one member's local state. Adding a read makes it linearizable.
             RequestOp look = new() { RequestRange = Requests.Range(KeyRange.Single(first.Keys.Start), CountOnly) };
             request.Success.Add(look);
             request.Failure.Add(look);
@@ -212,13 +212,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         catch (RaftKvException lost) when (lost is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
             && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AreCertain(Operation.Nested(transaction)))
         {
-            // Only the fact that it has run is known, and it may have taken a branch that writes nothing.
+            // The transaction has run, but it may have taken a branch that writes nothing.
             string message = $"{lost.Message.TrimEnd('.')}. The write may have happened.";
             throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = lost.Error };
         }
         catch (RpcException refused)
         {
-            // Which of them it was is not told either.
+            // The server does not report which of the reads it rejected.
             IEnumerable<RangeOperation> reads = ReadsOfThePast(transaction).OrderBy(read => read.Revision);
             RangeOperation read = Failures.IsFuture(refused) ? reads.Last() : reads.First();
             throw await ExplainAsync(refused, read.Keys, read.Revision, cancellationToken).ConfigureAwait(false);
@@ -258,7 +258,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         }
         catch (RpcException done) when (wasRepeated && Failures.IsCompacted(done))
         {
-            // By the attempt before, or by somebody else: it is as was asked for.
+            // The previous attempt or another client has already compacted the revision.
         }
         catch (RpcException refused)
         {
@@ -292,7 +292,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             _ => [],
         });
 
-    // etcd says that a revision is not there, but not which ones are. A watch from it is told, and any read is.
+    // etcd's error does not include the available revisions. A watch reports the compacted revision, and any read the current one.
     private async Task<Exception> ExplainAsync(
         RpcException refused, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
     {
@@ -321,7 +321,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            // It is not told in time: the history begins at the revision itself at the earliest.
+            // The watch did not respond in time. The requested revision is a lower bound for the compacted revision.
         }
         return new CompactedException(revision, revision);
     }

@@ -10,7 +10,7 @@ using LeaseStatus = RaftKv.Leases.LeaseStatus;
 
 namespace RaftKv.Client;
 
-/// <summary>The leases of a cluster, from outside. What concerns one lease may be asked twice, and then counts once.</summary>
+/// <summary>The cluster's leases, as a client uses them. Requests about one lease are idempotent, so they can be retried.</summary>
 internal sealed class RemoteLeases(CallRunner calls) : ILeases
 {
     public async ValueTask<LeaseGrant> GrantAsync(TimeSpan timeToLive, long id = 0, CancellationToken cancellationToken = default)
@@ -18,7 +18,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         long seconds = RequestChecks.Seconds(timeToLive);
         while (true)
         {
-            // Drawn here, so that a second attempt does not grant a second lease.
+            // The client generates the ID, so that a retry does not grant a second lease.
             long lease = id == 0 ? Draw() : id;
             LeaseGrantRequest request = new() { ID = lease, TTL = seconds };
             try
@@ -31,7 +31,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             }
             catch (RaftKvException taken) when (id == 0 && taken.Error == RaftKvError.LeaseTaken)
             {
-                // Another number is drawn.
+                // Another ID is generated.
             }
         }
     }
@@ -58,7 +58,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             Id = id,
             TimeToLive = TimeSpan.FromSeconds(found.GrantedTTL),
             Remaining = TimeSpan.FromSeconds(found.TTL),
-            // etcd gives them in no order.
+            // etcd returns the keys unsorted.
             Keys = [.. found.Keys.Select(key => key.Memory).Order(ByteOrder)],
         };
     }
@@ -82,7 +82,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         }
         catch (RpcException taken) when (attempt.IsRepeated && Failures.Judge(taken).Error == RaftKvError.LeaseTaken)
         {
-            // By the attempt before.
+            // The previous attempt has granted the lease.
             return new LeaseGrantResponse { ID = request.ID, TTL = request.TTL };
         }
     }
@@ -97,7 +97,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         }
         catch (Exception e) when (e is not RpcException)
         {
-            // Writing fails in many ways when a connection breaks. Who reads is told of all of them alike.
+            // A write fails with various exceptions when the connection breaks. The read below reports all of them as an RpcException.
         }
         return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false)
             ? call.ResponseStream.Current.TTL

@@ -36,7 +36,7 @@ internal sealed class HttpChannel : IChannel
         _http = new HttpClient(new SizeRefusals(handler)) { Timeout = Timeout.InfiniteTimeSpan };
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
-            // Given a handler, the channel would connect by itself, and rest for up to two minutes after a failure.
+            // Given a handler instead, the channel would manage connections itself, and back off for up to two minutes after a failure.
             HttpClient = _http,
             MaxReceiveMessageSize = options.AnswerBytesMax,
             MaxSendMessageSize = null,
@@ -48,7 +48,7 @@ internal sealed class HttpChannel : IChannel
 
     public async Task ProbeAsync(CancellationToken cancellationToken)
     {
-        // A message of gRPC without content.
+        // The body is an empty gRPC message.
         using HttpRequestMessage request = new(HttpMethod.Post, _probeAddress)
         {
             Version = HttpVersion.Version20,
@@ -74,7 +74,7 @@ internal sealed class HttpChannel : IChannel
         Socket socket = await Dialer.DialAsync(addresses, place.Port, cancellationToken).ConfigureAwait(false);
         TcpKeepalive.Enable(socket, _silenceMax);
         WatchedStream plain = new(socket, _closed);
-        // The handler would secure all connections alike, with what the files held at first.
+        // TLS is set up here, because the handler would keep using the certificates that the files held at the start.
         return _tls is null ? plain : await _tls.SecureAsync(plain, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
     }
 

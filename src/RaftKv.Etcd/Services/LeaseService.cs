@@ -10,7 +10,7 @@ using RaftKv.Leases;
 
 namespace RaftKv.Etcd.Services;
 
-/// <summary>Grants leases and keeps them alive, on any member.</summary>
+/// <summary>Implements etcd's Lease service. Any member can serve it.</summary>
 internal sealed class LeaseService(KeyValueStore store, Headers headers, EndlessStreams streams, AccessRules rules, IOptions<EtcdApiOptions> options)
     : Wire.Lease.LeaseBase
 {
@@ -20,7 +20,7 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
     {
         if (request.TTL > ILeases.TimeToLiveMax.TotalSeconds)
             throw (store.Alarms.Current.Any(alarm => alarm.Kind == AlarmKind.NoSpace) ? EtcdStatus.NoSpace : EtcdStatus.LeaseTooLong).Error();
-        // A shorter one is raised and not refused; the answer tells.
+        // A time to live below the minimum is raised instead of rejected. The response reports the granted value.
         TimeSpan asked = TimeSpan.FromSeconds(Math.Max(0, request.TTL));
         TimeSpan granted = asked < options.Value.LeaseTimeMin ? options.Value.LeaseTimeMin : asked;
         LeaseGrant grant = await store.Leases.GrantAsync(granted, request.ID, context.CancellationToken).ConfigureAwait(false);
@@ -59,7 +59,7 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
         LeaseLeasesResponse response = new() { Header = headers.Now() };
         foreach (long id in leases)
         {
-            // The number of a lease with confidential keys is no secret.
+            // The ID of a lease with confidential keys is not itself confidential.
             if (rules.AreOn)
                 await rules.CheckLeaseAsync(context, id, Permission.Types.Type.Read).ConfigureAwait(false);
             response.Leases.Add(new Wire.LeaseStatus { ID = id });
@@ -67,7 +67,7 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
         return response;
     }
 
-    // etcd always lists what the member has, which is all that can be told without a leader.
+    // etcd always lists the member's local leases. Without a leader, this falls back to the same.
     private async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken)
     {
         if (store.Leader is not null)
@@ -91,7 +91,7 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
             }
             catch (RaftKvException e) when (e.Error == RaftKvError.LeaseNotFound)
             {
-                // No time to live says that the lease is gone; the stream goes on.
+                // A time to live of 0 reports that the lease is gone. The stream stays open.
             }
             await responses.WriteAsync(response, token).ConfigureAwait(false);
         }
