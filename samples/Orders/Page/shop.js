@@ -1,7 +1,7 @@
 const shown = 20;
 const answer = document.getElementById("answer");
 
-// An id of its own makes an order that is sent twice one order.
+// Each order has its own ID, so sending it twice creates only one order.
 async function order(item) {
     const body = JSON.stringify({ id: crypto.randomUUID(), item, quantity: 1 });
     for (let tries = 0; tries < 10; tries++) {
