@@ -34,7 +34,7 @@ internal sealed class StoreParts
         Memory = options.DivideMemory();
         // A response is in memory twice: as pairs, and encoded.
         machine.AnswerBytesMax = Memory.AnswerBytes / 2;
-        StoreGuard guard = new(machine, options.StoreBytesMax);
+        WriteAdmission guard = new(machine, options.StoreBytesMax);
         Proposer = new StoreProposer(node, Rules, guard, options.RequestTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
         History = new HistorySize(node, Reader, options);
@@ -176,7 +176,7 @@ internal sealed class StoreParts
         KeepsOldValues = _options.Backup is not null,
         UntilOpenAsync = Node.DemandAsync,
         StoreBytesUsed = () => Machine.Store.UsedBytes,
-        QuotaBytes = StoreGuard.QuotaOf(_options.StoreBytesMax),
+        QuotaBytes = WriteAdmission.QuotaOf(_options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 

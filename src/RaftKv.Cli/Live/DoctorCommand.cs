@@ -3,7 +3,7 @@ using System.Text.Json.Nodes;
 using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
 using RaftKv.Diagnostics;
-using static RaftKv.Diagnostics.Wording;
+using static RaftKv.Diagnostics.FindingText;
 
 namespace RaftKv.Cli.Live;
 

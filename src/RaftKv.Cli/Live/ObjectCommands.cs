@@ -56,9 +56,9 @@ internal static class ObjectCommands
             else
                 output.Table(rows, Columns);
             if (unlisted > 0)
-                output.WriteLine($"Not listed: {Wording.Count(unlisted, "more replica")}.");
+                output.WriteLine($"Not listed: {FindingText.Count(unlisted, "more replica")}.");
             if (silent.Length > 0)
-                output.WriteLine($"No response from {Wording.Members(silent)}.");
+                output.WriteLine($"No response from {FindingText.Members(silent)}.");
             foreach (Finding finding in ObjectChecks.Run(facts))
                 output.WriteLine(finding.Text);
         });

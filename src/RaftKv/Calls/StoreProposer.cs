@@ -13,7 +13,7 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGuard guard, TimeSpan requestTimeout, long requestBytesMax)
+internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission guard, TimeSpan requestTimeout, long requestBytesMax)
 {
     // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
     private const int LargeBytesMin = 16 * 1024;
@@ -38,7 +38,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
 
-    /// <inheritdoc cref="StoreGuard.RefusesPuts"/>
+    /// <inheritdoc cref="WriteAdmission.RefusesPuts"/>
     public bool RefusesPuts => guard.RefusesPuts;
 
     /// <summary>Validates and runs an operation. Throws if the state machine rejects it.</summary>
@@ -218,7 +218,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         StoreStatus.GivenUp => throw new RaftKvException("A later write has reused this write's slot in its session.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
         StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
-        StoreStatus.Alarmed => throw StoreGuard.Refusal((AlarmKind)result.RequestedRevision),
+        StoreStatus.Alarmed => throw WriteAdmission.Refusal((AlarmKind)result.RequestedRevision),
         StoreStatus.KeyNotFound => throw Refusal(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
         _ => throw Refusal(RaftKvError.Unspecified, "This version of the store does not know the command."),

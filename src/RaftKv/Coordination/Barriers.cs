@@ -7,9 +7,9 @@ public sealed class Barriers
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly Func<string, WaitQueue> _line;
 
-    internal Barriers(IKeyValueStore store, TimeProvider time, Func<string, WaitingLine> line) => (_store, _time, _line) = (store, time, line);
+    internal Barriers(IKeyValueStore store, TimeProvider time, Func<string, WaitQueue> line) => (_store, _time, _line) = (store, time, line);
 
     /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
     /// <param name="name">The barrier's name.</param>
@@ -27,15 +27,15 @@ public sealed class Barriers
         HoldRules.CheckCount(participants, nameof(participants));
         WaitOptions how = options ?? WaitOptions.Default;
         HoldRules.Check(how);
-        Patience patience = new(_time, how.WaitTimeout);
-        WaitingLine line = _line(name);
+        WaitDeadline deadline = new(_time, how.WaitTimeout);
+        WaitQueue line = _line(name);
         while (true)
         {
-            (Place? place, _) = await line.WaitAsync(LineRule.All, default, how.TimeToLive, patience, cancellationToken).InPlace();
+            (Place? place, _) = await line.WaitAsync(WaitRule.Unlimited, default, how.TimeToLive, deadline, cancellationToken).InPlace();
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, place!.Lease.Ended);
             try
             {
-                if (await HasMetAsync(name, line, place, participants, patience, either.Token).InPlace())
+                if (await HasMetAsync(name, line, place, participants, deadline, either.Token).InPlace())
                     return;
             }
             catch (OperationCanceledException) when (either.IsCancellationRequested)
@@ -52,7 +52,7 @@ public sealed class Barriers
 
     // Returns false if the caller's key was deleted before the barrier opened.
     private async ValueTask<bool> HasMetAsync(
-        string name, WaitingLine line, Place place, int participants, Patience patience, CancellationToken cancellationToken)
+        string name, WaitQueue line, Place place, int participants, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         Transaction read = Transaction.When(place.Guard, place.LeaseGuard);
         RangeOptions count = new() { CountOnly = true };
@@ -71,15 +71,15 @@ public sealed class Barriers
                 && await TryOpenAsync(line, marker, participants, cancellationToken).InPlace())
                 continue;
             if (isLate)
-                throw HoldRules.TooLate($"Too few participants reached the barrier '{name}'", patience.Timeout, isOwn: false);
+                throw HoldRules.TooLate($"Too few participants reached the barrier '{name}'", deadline.Timeout, isOwn: false);
             // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
-            isLate = patience.IsOver;
-            await patience.UntilAsync(cancel => Changes.NextOfAnyAsync(_store, marker.Keys, seen.Revision, cancel), cancellationToken).InPlace();
+            isLate = deadline.IsOver;
+            await deadline.UntilAsync(cancel => Changes.NextOfAnyAsync(_store, marker.Keys, seen.Revision, cancel), cancellationToken).InPlace();
         }
     }
 
     // Lets all complete groups of participants pass. Returns false if no group is complete.
-    private async ValueTask<bool> TryOpenAsync(WaitingLine line, BarrierMarker marker, int participants, CancellationToken cancellationToken)
+    private async ValueTask<bool> TryOpenAsync(WaitQueue line, BarrierMarker marker, int participants, CancellationToken cancellationToken)
     {
         RangeOptions waiting = new() { SortBy = SortBy.CreateRevision, KeysOnly = true, CreateRevisionMin = marker.Passed + 1 };
         RangeResult found = await _store.RangeAsync(line.Keys, waiting, cancellationToken).InPlace();

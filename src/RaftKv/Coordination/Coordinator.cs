@@ -13,7 +13,7 @@ internal sealed class Coordinator
     {
         LeasePool leases = new(store, time, Surroundings.GivenLeaseTimeOf(store));
         _leases = leases;
-        Neighbours neighbours = new();
+        LocalWaiters localWaiters = new();
         Admission admission = new(store);
         Locks = new Locks(time, Line);
         Semaphores = new Semaphores(time, Line);
@@ -24,7 +24,7 @@ internal sealed class Coordinator
         Services = new Services(store, time, Line);
         Transactions = new OptimisticRunner(store, time);
 
-        WaitingLine Line(string name) => new(store, leases, neighbours, admission, name);
+        WaitQueue Line(string name) => new(store, leases, localWaiters, admission, name);
     }
 
     public Locks Locks { get; }

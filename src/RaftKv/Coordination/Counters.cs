@@ -76,11 +76,11 @@ public sealed class Counters
             try
             {
                 long before = await AddOnceAsync(KeyRange.Single(name), sum.Amount).InPlace();
-                Aside.Complete(_store, () => sum.Before.SetResult(before));
+                InlineCompletion.Complete(_store, () => sum.Before.SetResult(before));
             }
             catch (Exception failed)
             {
-                Aside.Complete(_store, () => sum.Before.SetException(failed));
+                InlineCompletion.Complete(_store, () => sum.Before.SetException(failed));
             }
         }
     }

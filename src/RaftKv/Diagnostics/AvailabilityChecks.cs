@@ -1,4 +1,4 @@
-using static RaftKv.Diagnostics.Wording;
+using static RaftKv.Diagnostics.FindingText;
 
 namespace RaftKv.Diagnostics;
 

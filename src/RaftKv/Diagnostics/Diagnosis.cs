@@ -11,7 +11,7 @@ internal static class Diagnosis
     /// <param name="earlier">A sample that is at least <see cref="LagInterval"/> older. If it is null, the lag check is skipped.</param>
     public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
     [
-        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(UpkeepChecks.Run(facts)).Concat(ObjectChecks.Run(facts))
+        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(MaintenanceChecks.Run(facts)).Concat(ObjectChecks.Run(facts))
             .OrderBy(static finding => !finding.IsCritical),
     ];
 

@@ -43,7 +43,7 @@ internal sealed class MemberInspector(
             LastIndex = status.Raft.Last.Index.Value,
             Committed = status.Raft.Commit.Value,
             Applied = status.Applied.Value,
-            QuotaBytes = StoreGuard.QuotaOf(options.StoreBytesMax),
+            QuotaBytes = WriteAdmission.QuotaOf(options.StoreBytesMax),
             VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
             MemoryBytes = Environment.WorkingSet,
             Fault = status.StopReason?.Message,

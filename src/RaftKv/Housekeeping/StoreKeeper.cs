@@ -17,7 +17,7 @@ internal sealed class StoreKeeper : IDisposable
 
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
-    private readonly StoreGuard _guard;
+    private readonly WriteAdmission _guard;
     private readonly StoreProposer _proposer;
     private readonly TimeSpan _attestationInterval;
     private readonly long _revisionsMax;
@@ -38,7 +38,7 @@ internal sealed class StoreKeeper : IDisposable
     private TimeSpan _soundSince;
 
     public StoreKeeper(
-        IRaftNode node, KeyValueStateMachine machine, StoreGuard guard, StoreProposer proposer, HistorySize size, KeyValueStoreOptions options)
+        IRaftNode node, KeyValueStateMachine machine, WriteAdmission guard, StoreProposer proposer, HistorySize size, KeyValueStoreOptions options)
     {
         (_node, _machine, _guard, _proposer, _size) = (node, machine, guard, proposer, size);
         (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);

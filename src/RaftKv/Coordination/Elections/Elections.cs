@@ -8,13 +8,13 @@ public sealed class Elections
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly Patience _endless;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly WaitDeadline _endless;
+    private readonly Func<string, WaitQueue> _line;
 
-    internal Elections(IKeyValueStore store, TimeProvider time, Func<string, WaitingLine> line)
+    internal Elections(IKeyValueStore store, TimeProvider time, Func<string, WaitQueue> line)
     {
         (_store, _time, _line) = (store, time, line);
-        _endless = new Patience(time, Timeout.InfiniteTimeSpan);
+        _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
 
     /// <inheritdoc cref="LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
@@ -36,7 +36,7 @@ public sealed class Elections
         string name, ReadOnlyMemory<byte> value, HoldOptions options, CancellationToken stopping = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        WaitingLine line = Line(name);
+        WaitQueue line = Line(name);
         HoldRules.Check(options);
         return TakeTurnsAsync(line, value.ToArray(), options.TimeToLive, stopping);
     }
@@ -59,7 +59,7 @@ public sealed class Elections
 
     // The caller's code may follow an await in an iterator, and must not run on the library's threads. Both iterators thus resume on the thread pool.
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
-        WaitingLine line, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WaitQueue line, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long last = 0;
         while (true)
@@ -78,7 +78,7 @@ public sealed class Elections
     }
 
     private async IAsyncEnumerable<Leadership> TakeTurnsAsync(
-        WaitingLine line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
+        WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
         {
@@ -98,12 +98,12 @@ public sealed class Elections
         }
     }
 
-    private async ValueTask<Place?> StandAsync(WaitingLine line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
+    private async ValueTask<Place?> StandAsync(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
     {
         try
         {
             return (await HoldRules.InsistAsync(
-                () => line.WaitAsync(LineRule.Alone, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).Place;
+                () => line.WaitAsync(WaitRule.Exclusive, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).Place;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -111,7 +111,7 @@ public sealed class Elections
         }
     }
 
-    private WaitingLine Line(string name)
+    private WaitQueue Line(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         return _line(name);

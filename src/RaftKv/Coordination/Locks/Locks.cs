@@ -9,9 +9,9 @@ namespace RaftKv.Coordination;
 public sealed class Locks
 {
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly Func<string, WaitQueue> _line;
 
-    internal Locks(TimeProvider time, Func<string, WaitingLine> line) => (_time, _line) = (time, line);
+    internal Locks(TimeProvider time, Func<string, WaitQueue> line) => (_time, _line) = (time, line);
 
     /// <summary>Acquires a lock, and waits if it is taken.</summary>
     /// <param name="name">The lock's name.</param>
@@ -63,9 +63,9 @@ public sealed class Locks
 
     private ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
         string name, LockOptions how, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _line(name).WaitAsync(Rule(how), Rule(how).Value, how.TimeToLive, new Patience(_time, timeout), cancellationToken);
+        _line(name).WaitAsync(Rule(how), Rule(how).Value, how.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
 
-    private static LineRule Rule(LockOptions options) => options.Shared ? LineRule.Sharing : LineRule.Alone;
+    private static WaitRule Rule(LockOptions options) => options.Shared ? WaitRule.Shared : WaitRule.Exclusive;
 
     private static LockOptions Check(string name, LockOptions? options)
     {

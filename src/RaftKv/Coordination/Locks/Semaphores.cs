@@ -4,9 +4,9 @@ namespace RaftKv.Coordination;
 public sealed class Semaphores
 {
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly Func<string, WaitQueue> _line;
 
-    internal Semaphores(TimeProvider time, Func<string, WaitingLine> line) => (_time, _line) = (time, line);
+    internal Semaphores(TimeProvider time, Func<string, WaitQueue> line) => (_time, _line) = (time, line);
 
     /// <summary>Acquires a slot of a semaphore, and waits if none is free.</summary>
     /// <param name="name">The semaphore's name.</param>
@@ -37,7 +37,7 @@ public sealed class Semaphores
         WaitOptions how = options ?? WaitOptions.Default;
         HoldRules.Check(how);
         (Place? place, _) = await _line(name).WaitAsync(
-            LineRule.Some(countMax), default, how.TimeToLive, new Patience(_time, how.WaitTimeout), cancellationToken).InPlace();
+            WaitRule.Limited(countMax), default, how.TimeToLive, new WaitDeadline(_time, how.WaitTimeout), cancellationToken).InPlace();
         return place is null ? null : new SemaphoreHandle(place, name);
     }
 }

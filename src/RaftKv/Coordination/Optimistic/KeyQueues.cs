@@ -12,7 +12,7 @@ internal sealed class KeyQueues(IKeyValueStore store, TimeProvider time)
     private readonly Lock _lock = new();
 
     // The last arrival for each key. Each transaction waits only for earlier ones, so there is no deadlock.
-    private readonly Dictionary<string, Turn> _last = [];
+    private readonly Dictionary<string, KeyReservation> _last = [];
 
     /// <summary>Acquires the keys, or returns null if another transaction holds or awaits any of them.</summary>
     public IDisposable? TryEnter(string[] keys)
@@ -25,7 +25,7 @@ internal sealed class KeyQueues(IKeyValueStore store, TimeProvider time)
     public async ValueTask<IDisposable> EnterAsync(string[] keys, CancellationToken cancellationToken)
     {
         Task[] before;
-        Turn turn;
+        KeyReservation turn;
         lock (_lock)
         {
             before = [.. keys.Select(key => _last.GetValueOrDefault(key)?.Ended).OfType<Task>()];
@@ -44,34 +44,34 @@ internal sealed class KeyQueues(IKeyValueStore store, TimeProvider time)
         }
     }
 
-    private Turn Append(string[] keys)
+    private KeyReservation Append(string[] keys)
     {
-        Turn turn = new(this, keys, time);
+        KeyReservation turn = new(this, keys, time);
         foreach (string key in keys)
             _last[key] = turn;
         return turn;
     }
 
-    private void End(Turn turn, string[] keys, TaskCompletionSource ended)
+    private void End(KeyReservation turn, string[] keys, TaskCompletionSource ended)
     {
         lock (_lock)
         {
             foreach (string key in keys.Where(key => _last.GetValueOrDefault(key) == turn))
                 _last.Remove(key);
         }
-        Aside.Complete(store, () => ended.TrySetResult());
+        InlineCompletion.Complete(store, () => ended.TrySetResult());
     }
 
-    private sealed class Turn(KeyQueues queues, string[] keys, TimeProvider time) : IDisposable
+    private sealed class KeyReservation(KeyQueues queues, string[] keys, TimeProvider time) : IDisposable
     {
         private readonly TaskCompletionSource _ended = new();
         private ITimer? _limit;
 
         public Task Ended => _ended.Task;
 
-        public Turn Begin()
+        public KeyReservation Begin()
         {
-            _limit = time.CreateTimer(static turn => ((Turn)turn!).Dispose(), this, TurnMax, Timeout.InfiniteTimeSpan);
+            _limit = time.CreateTimer(static turn => ((KeyReservation)turn!).Dispose(), this, TurnMax, Timeout.InfiniteTimeSpan);
             return this;
         }
 

@@ -12,7 +12,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
 
     public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
     {
-        Patience patience = new(time, ConflictsMax);
+        WaitDeadline deadline = new(time, ConflictsMax);
         OptimisticTransaction attempt = new(store, cancellationToken);
         IDisposable? turn = null;
         try
@@ -32,7 +32,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
                         return result;
                     conflicts++;
                 }
-                if (patience.IsOver)
+                if (deadline.IsOver)
                     throw TooMany(keys);
                 if (turn is null)
                     turn = await _queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);

@@ -13,7 +13,7 @@ internal sealed class ItemTaker(QueueKeys keys, Place place, LeasePool leases, I
     private IKeyValueStore Store => place.Store;
 
     /// <returns>Null if the time is up, or the consumer has to join the wait queue again.</returns>
-    public async ValueTask<QueueItem?> TakeAsync(ItemSearch search, Patience patience, CancellationToken cancellationToken)
+    public async ValueTask<QueueItem?> TakeAsync(ItemSearch search, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -28,10 +28,10 @@ internal sealed class ItemTaker(QueueKeys keys, Place place, LeasePool leases, I
                 if (outcome.Item is not null || outcome.IsPlaceLost)
                     return outcome.Item;
             }
-            else if (patience.IsOver)
+            else if (deadline.IsOver)
                 return null;
             else
-                await patience.UntilChangedAsync(Store, keys.ItemsAndClaims, found.Revision, onlyDeletes: false, cancellationToken).InPlace();
+                await deadline.UntilChangedAsync(Store, keys.ItemsAndClaims, found.Revision, onlyDeletes: false, cancellationToken).InPlace();
         }
     }
 

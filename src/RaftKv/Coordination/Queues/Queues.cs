@@ -19,11 +19,11 @@ public sealed class Queues
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly LeasePool _leases;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly Func<string, WaitQueue> _line;
     private readonly ItemIdSource _ids;
     private readonly ItemSearch _search;
 
-    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitingLine> line) =>
+    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitQueue> line) =>
         (_store, _time, _leases, _line, _ids, _search) = (store, time, leases, line, new ItemIdSource(store), new ItemSearch(store));
 
     /// <summary>Adds an item to the end of a queue.</summary>
@@ -139,21 +139,21 @@ public sealed class Queues
         int? attemptsMax = (how as TakeOptions)?.AttemptsMax;
         HoldRules.Check(how);
         HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
-        Patience patience = new(_time, how.WaitTimeout);
-        WaitingLine takers = _line($"{name}/takers");
+        WaitDeadline deadline = new(_time, how.WaitTimeout);
+        WaitQueue takers = _line($"{name}/takers");
         while (true)
         {
             // Only the first waiting consumer searches, so consumers do not compete for the same item.
-            (Place? place, _) = await takers.WaitAsync(LineRule.Alone, default, how.TimeToLive, patience, cancellationToken).InPlace();
+            (Place? place, _) = await takers.WaitAsync(WaitRule.Exclusive, default, how.TimeToLive, deadline, cancellationToken).InPlace();
             if (place is null)
                 return null;
             bool isTaken = false;
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, place.Lease.Ended);
             try
             {
-                QueueItem? item = await new ItemTaker(keys, place, _leases, _ids, attemptsMax).TakeAsync(_search, patience, either.Token).InPlace();
+                QueueItem? item = await new ItemTaker(keys, place, _leases, _ids, attemptsMax).TakeAsync(_search, deadline, either.Token).InPlace();
                 isTaken = item is not null;
-                if (isTaken || patience.IsOver)
+                if (isTaken || deadline.IsOver)
                     return item;
             }
             catch (OperationCanceledException) when (either.IsCancellationRequested)

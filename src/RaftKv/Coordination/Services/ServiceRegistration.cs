@@ -6,14 +6,14 @@ namespace RaftKv.Coordination;
 [SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
 public sealed class ServiceRegistration : IAsyncDisposable
 {
-    private readonly WaitingLine _line;
+    private readonly WaitQueue _line;
     private readonly ReadOnlyMemory<byte> _value;
     private readonly TimeSpan _timeToLive;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _ending = new();
     private Task _kept = Task.CompletedTask;
 
-    internal ServiceRegistration(WaitingLine line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
+    internal ServiceRegistration(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, TimeProvider time) =>
         (_line, _value, _timeToLive, _time) = (line, value, timeToLive, time);
 
     /// <summary>Unregisters the instance.</summary>
@@ -30,8 +30,8 @@ public sealed class ServiceRegistration : IAsyncDisposable
 
     private async ValueTask<Place> ComeAsync(CancellationToken cancellationToken)
     {
-        Patience endless = new(_time, Timeout.InfiniteTimeSpan);
-        return (await _line.WaitAsync(LineRule.All, _value, _timeToLive, endless, cancellationToken).InPlace()).Place!;
+        WaitDeadline endless = new(_time, Timeout.InfiniteTimeSpan);
+        return (await _line.WaitAsync(WaitRule.Unlimited, _value, _timeToLive, endless, cancellationToken).InPlace()).Place!;
     }
 
     private async Task KeepAsync(Place place)

@@ -7,9 +7,9 @@ public sealed class Services
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly Func<string, WaitQueue> _line;
 
-    internal Services(IKeyValueStore store, TimeProvider time, Func<string, WaitingLine> line) => (_store, _time, _line) = (store, time, line);
+    internal Services(IKeyValueStore store, TimeProvider time, Func<string, WaitQueue> line) => (_store, _time, _line) = (store, time, line);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
     /// <param name="name">The service's name.</param>
@@ -45,13 +45,13 @@ public sealed class Services
     /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
     internal async ValueTask<Place> EnterAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
-        Patience endless = new(_time, Timeout.InfiniteTimeSpan);
-        return (await Line(name).WaitAsync(LineRule.All, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).Place!;
+        WaitDeadline endless = new(_time, Timeout.InfiniteTimeSpan);
+        return (await Line(name).WaitAsync(WaitRule.Unlimited, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).Place!;
     }
 
     // Resumes on the thread pool, because the caller's code follows each await.
     private async IAsyncEnumerable<IReadOnlyList<ServiceInstance>> ObserveAsync(
-        WaitingLine line, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WaitQueue line, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -63,13 +63,13 @@ public sealed class Services
     }
 
     private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadAsync(
-        WaitingLine line, CancellationToken cancellationToken)
+        WaitQueue line, CancellationToken cancellationToken)
     {
         RangeResult found = await _store.RangeAsync(line.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
         return ([.. found.Items.Where(line.IsOfLine).Select(pair => new ServiceInstance(pair))], found.Revision);
     }
 
-    private WaitingLine Line(string name)
+    private WaitQueue Line(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         return _line(name);

@@ -87,7 +87,7 @@ internal sealed class Admission(IKeyValueStore store)
                     return;
                 }
             }
-            Aside.Complete(store, next.Decided.SetResult);
+            InlineCompletion.Complete(store, next.Decided.SetResult);
         }
     }
 
@@ -114,10 +114,10 @@ internal sealed class Admission(IKeyValueStore store)
         /// <summary>Waits for admission.</summary>
         /// <returns>False if the timeout has passed and an earlier caller is blocked, which means that this caller would be blocked too.</returns>
         /// <exception cref="RaftKvException">An earlier caller found the cluster unavailable.</exception>
-        public async ValueTask<bool> WaitAsync(Patience patience, CancellationToken cancellationToken)
+        public async ValueTask<bool> WaitAsync(WaitDeadline deadline, CancellationToken cancellationToken)
         {
-            while (!Decided.Task.IsCompleted && !patience.IsOver)
-                await patience.UntilAsync(cancel => new ValueTask(Decided.Task.WaitAsync(cancel)), cancellationToken).InPlace();
+            while (!Decided.Task.IsCompleted && !deadline.IsOver)
+                await deadline.UntilAsync(cancel => new ValueTask(Decided.Task.WaitAsync(cancel)), cancellationToken).InPlace();
             if (!Decided.Task.IsCompleted)
             {
                 _admission.MarkOverdue(this);

@@ -22,7 +22,7 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
     public static KeyRange FallbackKey(string name) => KeyRange.Single($"{name}/.raftkv-barrier");
 
     /// <summary>Moves the marker to a revision, unless another participant has moved it since it was read.</summary>
-    public async ValueTask AdvanceAsync(IKeyValueStore store, WaitingLine line, long revision, CancellationToken cancellationToken)
+    public async ValueTask AdvanceAsync(IKeyValueStore store, WaitQueue line, long revision, CancellationToken cancellationToken)
     {
         (KeyRange primaryKey, KeyRange fallbackKey) = (KeyRange.Single(name), FallbackKey(name));
         KeyRange key = primary is null || await IsMarkerAsync(store, line, cancellationToken).InPlace() ? primaryKey : fallbackKey;
@@ -40,7 +40,7 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
             : 0;
 
     // A number is a marker only if the history shows that a participant arrived at that revision.
-    private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitingLine line, CancellationToken cancellationToken)
+    private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitQueue line, CancellationToken cancellationToken)
     {
         long revision = Parse(primary);
         try

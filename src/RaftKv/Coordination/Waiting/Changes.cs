@@ -42,7 +42,7 @@ internal static class Changes
     {
         using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task first = await Task.WhenAny(ranges.Select(keys => NextAsync(store, keys, seen, onlyDeletes: false, done.Token).AsTask())).InPlace();
-        Aside.Complete(store, done.Cancel);
+        InlineCompletion.Complete(store, done.Cancel);
         await first.InPlace();
     }
 }

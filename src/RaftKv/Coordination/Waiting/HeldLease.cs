@@ -45,6 +45,6 @@ internal sealed class HeldLease(IKeyValueStore store, long id, TimeSpan timeToLi
     public void Tell()
     {
         _ = _lost.CancelAsync();
-        Aside.Complete(store, _ended.Cancel);
+        InlineCompletion.Complete(store, _ended.Cancel);
     }
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Coordination;
 internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
 {
     private readonly TaskCompletionSource<bool> _gone = new();
-    private Neighbours? _neighbours;
+    private LocalWaiters? _localWaiters;
     private int _isLeft;
     private volatile bool _isLost;
 
@@ -50,10 +50,10 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
     }
 
     /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
-    public void Join(Neighbours neighbours)
+    public void Join(LocalWaiters localWaiters)
     {
-        _neighbours = neighbours;
-        neighbours.Add(this);
+        _localWaiters = localWaiters;
+        localWaiters.Add(this);
         // During a release, waiters wait for the deletion instead.
         lease.Ended.UnsafeRegister(
             static place =>
@@ -127,7 +127,7 @@ internal sealed class Place(IKeyValueStore store, LeasePool leases, HeldLease le
 
     private void Go(bool isDeleted)
     {
-        _neighbours?.Remove(this);
-        Aside.Complete(store, () => _gone.TrySetResult(isDeleted && IsAlone));
+        _localWaiters?.Remove(this);
+        InlineCompletion.Complete(store, () => _gone.TrySetResult(isDeleted && IsAlone));
     }
 }

@@ -36,7 +36,7 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            throw new InvalidDataException(JsonBlame.Explain(command, known.Info, failure), failure);
+            throw new InvalidDataException(JsonFailureLocator.Explain(command, known.Info, failure), failure);
         }
     }
 
@@ -71,7 +71,7 @@ internal sealed class JsonCodec<TState>(JsonContract<TState> contract) : ObjectC
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            throw new InvalidDataException(JsonBlame.Explain(state, contract.State, failure), failure);
+            throw new InvalidDataException(JsonFailureLocator.Explain(state, contract.State, failure), failure);
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class ObjectHub
     private static readonly KeyRange AllObjects = KeyRange.Prefix(ObjectKeys.Root);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<string, List<Parking>> _parked = [];
+    private readonly Dictionary<string, List<ParkedRunner>> _parked = [];
     private volatile IObjectRunner[] _all = [];
     private volatile IObjectRunner[] _active = [];
     private ITimer? _timer;
@@ -78,7 +78,7 @@ internal sealed class ObjectHub
             _scanned = _parked.Count == 0 ? applied : Math.Min(_scanned, applied);
             _scannedRestarts = _parked.Count == 0 ? restarts : Math.Min(_scannedRestarts, restarts);
             _active = Array.FindAll(_active, other => other != runner);
-            (_parked.GetValueOrDefault(runner.Name) ?? (_parked[runner.Name] = [])).Add(new Parking(runner, applied));
+            (_parked.GetValueOrDefault(runner.Name) ?? (_parked[runner.Name] = [])).Add(new ParkedRunner(runner, applied));
         }
         BeginScan();
     }
@@ -134,7 +134,7 @@ internal sealed class ObjectHub
             from = _scanned;
         (long restarts, long revision) = (Host.Signal.Restarts, Host.Signal.Revision);
         ChangeBatch? read = TryRead(from);
-        List<Parking> woken = [];
+        List<ParkedRunner> woken = [];
         lock (_lock)
         {
             _isScanning = false;
@@ -156,10 +156,10 @@ internal sealed class ObjectHub
         BeginScan();
     }
 
-    private IEnumerable<Parking> Affected(StoreChange change)
+    private IEnumerable<ParkedRunner> Affected(StoreChange change)
     {
         string name = Encoding.UTF8.GetString(change.Current.Key.Span[ObjectKeys.Root.Length..]).Split('/')[0];
-        foreach (Parking parking in _parked.GetValueOrDefault(name) ?? [])
+        foreach (ParkedRunner parking in _parked.GetValueOrDefault(name) ?? [])
         {
             if (parking.QuietUntil is not null || change.Revision <= parking.Applied)
                 continue;
@@ -185,7 +185,7 @@ internal sealed class ObjectHub
         }
     }
 
-    private sealed class Parking(IObjectRunner runner, long applied)
+    private sealed class ParkedRunner(IObjectRunner runner, long applied)
     {
         public IObjectRunner Runner => runner;
 

@@ -103,7 +103,7 @@ internal sealed class JsonContract<TState>
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            string reason = JsonBlame.Explain(first, WholeState, failure);
+            string reason = JsonFailureLocator.Explain(first, WholeState, failure);
             return wasChecked ? throw new ArgumentException(reason, failure) : reason;
         }
         return wasChecked && !hasConverters && original.FindLostComparers(whole) is { } comparers

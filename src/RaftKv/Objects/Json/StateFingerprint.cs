@@ -13,7 +13,7 @@ namespace RaftKv.Objects;
 internal sealed class StateFingerprint
 {
     private readonly Func<object, TypeLayout> _layoutOf;
-    private readonly Dictionary<object, Place> _places = [];
+    private readonly Dictionary<object, PathNode> _places = [];
 
     // The objects visited so far. The value is whether any reference to the object lets commands mutate it.
     private readonly Dictionary<object, bool> _seen = new(ReferenceEqualityComparer.Instance);
@@ -21,7 +21,7 @@ internal sealed class StateFingerprint
     public StateFingerprint(object state, Func<object, TypeLayout> layoutOf)
     {
         _layoutOf = layoutOf;
-        Place root = _places[typeof(StateFingerprint)] = new Place(state.GetType().Name, 0);
+        PathNode root = _places[typeof(StateFingerprint)] = new PathNode(state.GetType().Name, 0);
         Hash = root.Sum = Visit(state, root, isReadOnlyView: false);
         _seen.Clear();
         _seen.TrimExcess();
@@ -45,7 +45,7 @@ internal sealed class StateFingerprint
             return $"JSON would make two objects of one that is held twice, once in {shared}. "
                 + "Hold its id in one of the places, or make it an immutable record.";
         }
-        foreach ((Place own, Place other) in Changes(copy))
+        foreach ((PathNode own, PathNode other) in Changes(copy))
         {
             if (own.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(own.Types).Any())
             {
@@ -53,7 +53,7 @@ internal sealed class StateFingerprint
                     + $"{JsonCoverage.NameOf(other.Types.Except(own.Types).First())}. Declare the member with the type that it holds.";
             }
         }
-        Place deepest = Changes(copy)[^1].Own;
+        PathNode deepest = Changes(copy)[^1].Own;
         return FindLostComparers(copy) ?? $"JSON would bring back {deepest.Path} with another value. "
             + (deepest.Types.Any(JsonCoverage.IsStack)
                 ? "It reverses a stack: use a List<T>."
@@ -95,17 +95,17 @@ internal sealed class StateFingerprint
     };
 
     // Returns the members that differ, from the outermost to the innermost.
-    private (Place Own, Place Other)[] Changes(StateFingerprint copy) =>
+    private (PathNode Own, PathNode Other)[] Changes(StateFingerprint copy) =>
     [
-        .. _places.Where(place => copy._places.TryGetValue(place.Key, out Place? other) && other.Sum != place.Value.Sum)
+        .. _places.Where(place => copy._places.TryGetValue(place.Key, out PathNode? other) && other.Sum != place.Value.Sum)
             .Select(place => (Own: place.Value, copy._places[place.Key])).OrderBy(static pair => pair.Own.Depth),
     ];
 
-    private string Paths(StateFingerprint copy, Func<Place, Place?, bool> which) => string.Join(", ", _places
+    private string Paths(StateFingerprint copy, Func<PathNode, PathNode?, bool> which) => string.Join(", ", _places
         .Where(place => which(place.Value, copy._places.GetValueOrDefault(place.Key))).Select(static place => place.Value.Path)
         .Distinct().Order(StringComparer.Ordinal));
 
-    private ulong Visit(object? value, Place place, bool isReadOnlyView)
+    private ulong Visit(object? value, PathNode place, bool isReadOnlyView)
     {
         if (value is null)
             return 0;
@@ -128,8 +128,8 @@ internal sealed class StateFingerprint
         System.Runtime.CompilerServices.RuntimeHelpers.EnsureSufficientExecutionStack();
         foreach (TypeLayout.Part part in layout.Parts)
         {
-            ref Place? known = ref CollectionsMarshal.GetValueRefOrAddDefault(_places, part, out _);
-            Place inner = known ??= new Place($"{place.Path}.{part.Name}", place.Depth + 1);
+            ref PathNode? known = ref CollectionsMarshal.GetValueRefOrAddDefault(_places, part, out _);
+            PathNode inner = known ??= new PathNode($"{place.Path}.{part.Name}", place.Depth + 1);
             ulong one = Visit(part.Get(value), inner, part.IsReadOnlyView);
             inner.Sum += Mix(0, one);
             hash = Mix(hash, one);
@@ -137,7 +137,7 @@ internal sealed class StateFingerprint
         return layout.IsCollection && !layout.IsUninitialized(value) ? Mix(hash, VisitItems((IEnumerable)value, layout, place)) : hash;
     }
 
-    private ulong VisitItems(IEnumerable items, TypeLayout layout, Place place)
+    private ulong VisitItems(IEnumerable items, TypeLayout layout, PathNode place)
     {
         ulong hash = 0;
         if (items is IDictionary map)
@@ -166,7 +166,7 @@ internal sealed class StateFingerprint
     }
 
     /// <summary>Aggregates all values of one field. The path is the first one by which the field was reached.</summary>
-    private sealed class Place(string path, int depth)
+    private sealed class PathNode(string path, int depth)
     {
         public string Path => path;
 

@@ -19,7 +19,7 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
     // until it declares itself again.
     private static readonly TimeSpan HeadStart = TimeSpan.FromMilliseconds(200);
 
-    private readonly Chore _recording = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
+    private readonly BackgroundJob _recording = new(host, keys.Name, "store the outcomes of commands", TimeSpan.FromSeconds(1), wake);
 
     // The state excludes the commands in both sets. _failed have a failure record. _thrown threw on this replica and have no record yet.
     private readonly HashSet<CommandPosition> _failed = [];

@@ -103,7 +103,7 @@ internal sealed class ObjectReplica<TState>
         bool isOutdated = !changes.IsWhole && (MustReload(changes) || _outcomes.Learn(changes, Snapshots.Header?.Revision ?? 0, Applied));
         bool hasChanged = !isOutdated && Apply(changes, restarts);
         if (changes.IsWhole)
-            CoveredCalls.End(_host, _keys, Sender, changes);
+            SnapshotCoveredCalls.End(_host, _keys, Sender, changes);
         if (isOutdated || _stall.IsActive || (IsLoaded && changes is { IsWhole: false, Header: { } header } && Snapshots.NoteStored(header)))
         {
             Unload();
@@ -352,7 +352,7 @@ internal sealed class ObjectReplica<TState>
         Exception? thrown = migrates ? _state.Apply((default, entry.Version), null, null, isRehearsal: hasFailed) : null;
         if (entry.Version == 0 && Read(entry, index, call) is { } command)
             thrown = _state.Apply((entry.Commands[index], 0), command, call, isRehearsal: hasFailed);
-        call?.Failure = thrown ?? (hasFailed ? CoveredCalls.Overruled(position) : null);
+        call?.Failure = thrown ?? (hasFailed ? SnapshotCoveredCalls.Overruled(position) : null);
         if (thrown is null)
         {
             if (migrates && !hasFailed)

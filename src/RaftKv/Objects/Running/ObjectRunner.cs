@@ -22,7 +22,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     private readonly ObjectHub _hub;
     private readonly ObjectCodec<TState> _codec;
     private readonly ObjectReader _reader;
-    private readonly Chore _withdrawing;
+    private readonly BackgroundJob _withdrawing;
     private readonly string _name;
     private readonly Action _step;
     private readonly Lock _lock = new();
@@ -56,7 +56,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         (_hub, _host, _codec, _name, _step) = (hub, hub.Host, codec, keys.Name, Step);
         _reader = new ObjectReader(_host.Reader, keys);
         _change = new TaskCompletionSource(_host.Waiting);
-        _withdrawing = new Chore(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
+        _withdrawing = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
         Replica = new ObjectReplica<TState>(hub, keys, codec, Wake);
         hub.Add(this);
         _ = StartAsync();
@@ -93,7 +93,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
     public void Dispose()
     {
         if (Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
-            new Chore(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.WithdrawAsync);
+            new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.WithdrawAsync);
     }
 
     // Runs on the timer's thread, so that calls time out even while an Apply hangs.

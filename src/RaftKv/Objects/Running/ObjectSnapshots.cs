@@ -15,10 +15,10 @@ internal sealed class ObjectSnapshots<TState>(
     private readonly ObjectReader _reader = new(host.Reader, keys);
     private readonly SnapshotWriter _writer = new(host, keys);
     private readonly SnapshotSchedule _schedule = new(host.Node.Time, host.RequestTimeout);
-    private readonly Chore _storing = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
-    private readonly Chore _comparing = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
+    private readonly BackgroundJob _storing = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
+    private readonly BackgroundJob _comparing = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
     private readonly StateComparison _comparison = new(host.Node.Time);
-    private readonly Chore _deleting = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
+    private readonly BackgroundJob _deleting = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
 
     // This replica's state hashes at the checkpoints whose snapshots are not stored yet.
     private readonly List<Checkpoint> _checkpoints = [];

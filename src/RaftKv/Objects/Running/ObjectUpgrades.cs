@@ -12,9 +12,9 @@ internal sealed class ObjectUpgrades<TState>(
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    private readonly Chore _declaring = new(host, name, "declare what this replica knows", Pause, wake);
-    private readonly Chore _migrating = new(host, name, "migrate its state", Pause);
-    private readonly Chore _verifying = new(host, name, "delete the declarations of ended replicas", Pause);
+    private readonly BackgroundJob _declaring = new(host, name, "declare what this replica knows", Pause, wake);
+    private readonly BackgroundJob _migrating = new(host, name, "migrate its state", Pause);
+    private readonly BackgroundJob _verifying = new(host, name, "delete the declarations of ended replicas", Pause);
     private volatile bool _hasTriedToDeclare;
     private volatile bool _hasTriedToMigrate;
     private bool? _isRehearsed;

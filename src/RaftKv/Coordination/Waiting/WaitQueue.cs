@@ -9,10 +9,10 @@ namespace RaftKv.Coordination;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="leases">The leases of this process.</param>
-/// <param name="neighbours">The wait queue keys of this process.</param>
+/// <param name="localWaiters">The wait queue keys of this process.</param>
 /// <param name="admission">Limits the waiters of this process.</param>
 /// <param name="name">The primitive's name.</param>
-internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighbours neighbours, Admission admission, string name)
+internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWaiters localWaiters, Admission admission, string name)
 {
     // Small pages include values, which saves a second read from etcd 3.7. Larger ones do not, because the application's records may be large.
     private const int PageWithValuesMax = 4;
@@ -60,16 +60,16 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
     /// <returns>The caller's entry, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
     public async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
-        LineRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, Patience patience, CancellationToken cancellationToken)
+        WaitRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         // Callers that never wait have a queue of their own, so that waiters with the same name cannot block them.
-        using Admission.Ticket ticket = admission.Enqueue(rule == LineRule.All ? name + "/" : name, isExclusive: rule == LineRule.Alone);
-        if (!await ticket.WaitAsync(patience, cancellationToken).InPlace())
+        using Admission.Ticket ticket = admission.Enqueue(rule == WaitRule.Unlimited ? name + "/" : name, isExclusive: rule == WaitRule.Exclusive);
+        if (!await ticket.WaitAsync(deadline, cancellationToken).InPlace())
             return (null, true);
         try
         {
-            return await WaitInStoreAsync(new Waiter(rule, value, patience, ticket), timeToLive, cancellationToken).InPlace();
+            return await WaitInStoreAsync(new Waiter(rule, value, deadline, ticket), timeToLive, cancellationToken).InPlace();
         }
         catch (RaftKvException outage) when (outage.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
         {
@@ -79,7 +79,7 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
     }
 
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
-    public async ValueTask<bool> IsFreeAsync(LineRule rule, CancellationToken cancellationToken)
+    public async ValueTask<bool> IsFreeAsync(WaitRule rule, CancellationToken cancellationToken)
     {
         (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: 0, isLocal: true, cancellationToken).InPlace();
         if (rule.Next(Keys, line!) is null)
@@ -128,11 +128,11 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
             {
                 (WaitResult result, Place? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
                 if (result == WaitResult.TimedOut)
-                    return (null, neighbours.Find(blocker!) is not null);
+                    return (null, localWaiters.Find(blocker!) is not null);
                 isHeld = result == WaitResult.Acquired && place!.IsHeld;
                 if (isHeld)
                 {
-                    place!.IsAlone = waiter.Rule == LineRule.Alone;
+                    place!.IsAlone = waiter.Rule == WaitRule.Exclusive;
                     return (place, false);
                 }
             }
@@ -185,13 +185,13 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
         if (entered is not { Succeeded: true })
             return (null, 0);
         Place place = new(store, leases, lease, key, entered.Revision);
-        place.Join(neighbours);
+        place.Join(localWaiters);
         return (place, ((RangeResult)entered.Results[1]).Count);
     }
 
     private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(Place place, Waiter waiter, CancellationToken cancellationToken)
     {
-        (LineRule rule, _, Patience patience, Admission.Ticket ticket) = waiter;
+        (WaitRule rule, _, WaitDeadline deadline, Admission.Ticket ticket) = waiter;
         long seen = place.Revision;
         while (true)
         {
@@ -207,16 +207,16 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
                 return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
             }
             ticket.MarkBlocked();
-            if (patience.IsOver)
+            if (deadline.IsOver)
                 return (WaitResult.TimedOut, awaited.Before);
-            if (awaited.IsOne && neighbours.Find(awaited.Before) is { } neighbour)
+            if (awaited.IsOne && localWaiters.Find(awaited.Before) is { } predecessor)
             {
                 // An exclusive holder has no older keys, so after its release nothing blocks this caller.
-                if (await patience.UntilGoneAsync(neighbour, cancellationToken).InPlace())
+                if (await deadline.UntilGoneAsync(predecessor, cancellationToken).InPlace())
                     return (WaitResult.Acquired, null);
             }
             else
-                await patience.UntilChangedAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
+                await deadline.UntilChangedAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
             seen = revision;
         }
     }
@@ -224,7 +224,7 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
     // Reads only as many keys as the rule needs, newest first. They are older than the key that was created at the revision 'own', or any keys for 0.
     // The list is null if that key is not in the queue.
     private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
-        LineRule rule, long own, bool isLocal, CancellationToken cancellationToken)
+        WaitRule rule, long own, bool isLocal, CancellationToken cancellationToken)
     {
         for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = Grow(limit))
         {
@@ -253,5 +253,5 @@ internal sealed class WaitingLine(IKeyValueStore store, LeasePool leases, Neighb
         return await store.TryCommitAsync(signal, cancellationToken).InPlace() is null or { Succeeded: true };
     }
 
-    private sealed record Waiter(LineRule Rule, ReadOnlyMemory<byte> Value, Patience Patience, Admission.Ticket Ticket);
+    private sealed record Waiter(WaitRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, Admission.Ticket Ticket);
 }

@@ -1,10 +1,10 @@
 using System.Globalization;
-using static RaftKv.Diagnostics.Wording;
+using static RaftKv.Diagnostics.FindingText;
 
 namespace RaftKv.Diagnostics;
 
 /// <summary>Checks for expiring certificates and for overdue or failing backups.</summary>
-internal static class UpkeepChecks
+internal static class MaintenanceChecks
 {
     private const string Renew = "Replace the files. Members reload them for new connections, without a restart.";
 

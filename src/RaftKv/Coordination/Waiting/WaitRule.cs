@@ -1,18 +1,18 @@
 namespace RaftKv.Coordination;
 
 /// <summary>Decides from the older keys of a wait queue whether a waiter may proceed, or which change it must wait for.</summary>
-internal abstract class LineRule
+internal abstract class WaitRule
 {
     private static readonly byte[] SharedValue = "shared"u8.ToArray();
 
     /// <summary>One holder at a time, in arrival order.</summary>
-    public static LineRule Alone { get; } = new AloneRule();
+    public static WaitRule Exclusive { get; } = new ExclusiveRule();
 
     /// <summary>Any number of holders with this rule, unless an older key belongs to a caller with another rule.</summary>
-    public static LineRule Sharing { get; } = new SharingRule();
+    public static WaitRule Shared { get; } = new SharedRule();
 
     /// <summary>Any number of holders, without waiting.</summary>
-    public static LineRule All { get; } = new AllRule();
+    public static WaitRule Unlimited { get; } = new UnlimitedRule();
 
     /// <summary>The value of a caller's key. Clients that do not know the value treat the caller as exclusive.</summary>
     public virtual ReadOnlyMemory<byte> Value => default;
@@ -24,7 +24,7 @@ internal abstract class LineRule
     public virtual int PageSize => 1;
 
     /// <summary>A limited number of holders, in arrival order.</summary>
-    public static LineRule Some(int countMax) => new SomeRule(countMax);
+    public static WaitRule Limited(int countMax) => new LimitedRule(countMax);
 
     /// <summary>Whether a new caller may proceed without reading the wait queue, given its length including that caller.</summary>
     public abstract bool IsFirst(long count);
@@ -50,7 +50,7 @@ internal abstract class LineRule
     private static Awaited? UntilDeleted(KeyValue? before) =>
         before is null ? null : new Awaited(KeyRange.Single(before.Key), OnlyDeletes: true, before);
 
-    private sealed class AloneRule : LineRule
+    private sealed class ExclusiveRule : WaitRule
     {
         public override bool IsFirst(long count) => count == 1;
 
@@ -59,7 +59,7 @@ internal abstract class LineRule
     }
 
     // A shared holder that had to read many keys rewrites its own. A shared key with a version above 1 thus proves that no older key is exclusive.
-    private sealed class SharingRule : LineRule
+    private sealed class SharedRule : WaitRule
     {
         public override ReadOnlyMemory<byte> Value => SharedValue;
 
@@ -81,14 +81,14 @@ internal abstract class LineRule
         private static bool IsDecisive(KeyValue pair) => IsExclusive(pair) || pair.Version > 1;
     }
 
-    private sealed class AllRule : LineRule
+    private sealed class UnlimitedRule : WaitRule
     {
         public override bool IsFirst(long count) => true;
 
         public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => null;
     }
 
-    private sealed class SomeRule(int countMax) : LineRule
+    private sealed class LimitedRule(int countMax) : WaitRule
     {
         public override int PageSize => (int)Math.Min(int.MaxValue, countMax + 1L);
 

@@ -9,7 +9,7 @@ namespace RaftKv.Calls;
 /// </summary>
 /// <param name="machine">The state machine.</param>
 /// <param name="bytesMax">The maximum size of the store, or 0 for no limit.</param>
-internal sealed class StoreGuard(KeyValueStateMachine machine, long bytesMax)
+internal sealed class WriteAdmission(KeyValueStateMachine machine, long bytesMax)
 {
     private readonly long _reserve = bytesMax - QuotaOf(bytesMax);
 

@@ -5,7 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftKv.Objects;
 
 /// <summary>Finds the member at which serialization has failed. System.Text.Json does not report it for most exceptions.</summary>
-internal static class JsonBlame
+internal static class JsonFailureLocator
 {
     private const int DepthMax = 32;
 

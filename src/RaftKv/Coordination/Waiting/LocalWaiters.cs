@@ -3,7 +3,7 @@ using System.Collections.Concurrent;
 namespace RaftKv.Coordination;
 
 /// <summary>This process's keys in wait queues. A waiter behind one of them is notified directly, and needs no watch.</summary>
-internal sealed class Neighbours
+internal sealed class LocalWaiters
 {
     // By create revision, which is unique to each key.
     private readonly ConcurrentDictionary<long, Place> _places = new();

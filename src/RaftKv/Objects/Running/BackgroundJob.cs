@@ -6,7 +6,7 @@ namespace RaftKv.Objects;
 /// <param name="action">Describes the work for log messages, such as "store a snapshot".</param>
 /// <param name="pause">The minimum time between two starts.</param>
 /// <param name="succeeded">Called after a successful run. If it is set, the pause applies only after a failure.</param>
-internal sealed class Chore(ObjectHost host, string name, string action, TimeSpan pause, Action? succeeded = null)
+internal sealed class BackgroundJob(ObjectHost host, string name, string action, TimeSpan pause, Action? succeeded = null)
 {
     private volatile bool _isRunning;
     private long? _startedAt;

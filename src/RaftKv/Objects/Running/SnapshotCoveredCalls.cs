@@ -1,7 +1,7 @@
 namespace RaftKv.Objects;
 
 /// <summary>Completes the calls whose entries a replica will never apply, because it has loaded a snapshot that includes them.</summary>
-internal static class CoveredCalls
+internal static class SnapshotCoveredCalls
 {
     /// <summary>The error for a command that is recorded as failed, although it did not throw here.</summary>
     public static RaftKvException Overruled(CommandPosition position) => new(

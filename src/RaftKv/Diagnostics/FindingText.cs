@@ -3,7 +3,7 @@ using System.Globalization;
 namespace RaftKv.Diagnostics;
 
 /// <summary>Formats numbers, sizes and durations for findings.</summary>
-internal static class Wording
+internal static class FindingText
 {
     private static readonly string[] Units = ["bytes", "KiB", "MiB", "GiB", "TiB"];
 

@@ -1,7 +1,7 @@
 namespace RaftKv.Coordination;
 
 /// <summary>The deadline of a wait for other holders or participants. Requests to the store have their own timeouts.</summary>
-internal sealed class Patience(TimeProvider time, TimeSpan timeout)
+internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
 {
     // Timers do not support much longer delays.
     private static readonly TimeSpan TimerMax = TimeSpan.FromDays(1);
