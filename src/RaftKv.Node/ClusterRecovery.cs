@@ -167,15 +167,15 @@ public static class ClusterRecovery
         if (IdentityFile.ReadNext(root) is not null && announced.ClusterId == newClusterId)
         {
             string old = IdentityFile.Read(root)?.ClusterId ?? newClusterId;
-            ForcedStart.Finish(directory);
+            ForcedNewCluster.Finish(directory);
             return Report(old, announced, []);
         }
-        ForcedStart.Finish(directory);
+        ForcedNewCluster.Finish(directory);
         NodeIdentity present = IdentityFile.Read(root)!;
         if (present.ClusterId == newClusterId)
             throw Wrong($"The directory {root.Path} already belongs to cluster {newClusterId}. The new cluster needs another name.");
         using WriteAheadLog log = directory.OpenPresentLog();
-        List<ForcedStart.Finding> groups = [.. ForcedStart.Look(log, present.NodeId, Asking(directory, machineApplied))];
+        List<ForcedNewCluster.Finding> groups = [.. ForcedNewCluster.Look(log, present.NodeId, Asking(directory, machineApplied))];
         if (groups.TrueForAll(found => found.Obstacle is not null))
         {
             string reason = groups.Count == 0 ? "has never run" : groups[0].Obstacle!;
@@ -184,7 +184,7 @@ public static class ClusterRecovery
             { Error = RaftKvError.WrongDirectory };
         }
         NodeIdentity next = present with { ClusterId = newClusterId };
-        ForcedStart.Begin(root, log, next, groups);
+        ForcedNewCluster.Begin(root, log, next, groups);
         return Report(present.ClusterId, next, groups);
     }
 
@@ -197,7 +197,7 @@ public static class ClusterRecovery
             return machineApplied(group, files);
         };
 
-    private static ForcedCluster Report(string old, NodeIdentity next, IReadOnlyList<ForcedStart.Finding> groups) => new()
+    private static ForcedCluster Report(string old, NodeIdentity next, IReadOnlyList<ForcedNewCluster.Finding> groups) => new()
     {
         OldClusterId = old,
         NewClusterId = next.ClusterId,

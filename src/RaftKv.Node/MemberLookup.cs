@@ -36,7 +36,7 @@ public static class MemberLookup
             Seed = 0,
         };
         MembershipRequest question = new(new GroupId(0), MembershipChange.Lookup(address));
-        MembershipAsker asker = new(new Connector(options, static () => ""));
+        MembershipClient asker = new(new Connector(options, static () => ""));
         MembershipReply reply = await OwnThread
             .RunAsync("RaftKv lookup", () => asker.Ask(NodeId.None, through, question, cancellationToken)).InPlace();
         if (reply.Answer is { } answer)

@@ -139,7 +139,7 @@ public sealed class NodeHost : IAsyncDisposable
     /// <exception cref="RaftKvException">The group is running, or the deletion failed. Repeating the call completes it.</exception>
     public async Task ForgetGroupAsync(GroupId group, CancellationToken cancellationToken = default)
     {
-        FoundingConfiguration.RequireNumber(group);
+        InitialConfiguration.RequireNumber(group);
         Reserve(group, "is running on this host; stop it before you call ForgetGroupAsync");
         bool Forget() => Opening.Guard(() =>
         {
@@ -168,7 +168,7 @@ public sealed class NodeHost : IAsyncDisposable
     private async Task<RaftNode> OpenGroupAsync(
         GroupId group, IReadOnlyCollection<NodeId> members, Func<EntryStore, IStateMachine> openMachine, CancellationToken cancellationToken)
     {
-        NodeId[] founding = FoundingConfiguration.Members(group, members, _options);
+        NodeId[] founding = InitialConfiguration.Members(group, members, _options);
         Reserve(group, "is already running on this host");
         GroupParts Open() => Opening.Guard(() => new GroupParts(group, founding, _options, _parts, openMachine, ownsHost: false)).RequireFormat();
         try

@@ -148,7 +148,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
                 CallKind.Read, attempt => attempt.At.Keys.TxnAsync(request, attempt.Options).ResponseAsync, only: null, reads[0].Since,
                 CancellationToken.None).ConfigureAwait(false);
             long valueBytes = 0;
-            using OwnThread.Stay completing = _scheduler.Enter();
+            using OwnThread.Scope completing = _scheduler.Enter();
             for (int at = 0; at < reads.Count; at++)
             {
                 RangeResponse found = answer.Responses[at].ResponseRange;
@@ -161,7 +161,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
         catch (Exception refused)
         {
             Learn(refused, reads.Count);
-            using OwnThread.Stay completing = _scheduler.Enter();
+            using OwnThread.Scope completing = _scheduler.Enter();
             foreach (WaitingRead read in reads)
             {
                 if (refused is RaftKvException { Error: RaftKvError.Timeout or RaftKvError.NoLeader or RaftKvError.Busy } && calls.IsOver(read.Since))

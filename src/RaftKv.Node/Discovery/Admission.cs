@@ -39,7 +39,7 @@ internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections con
             _applicants.Remove(node);
             if (members.IsMember(node) || now - at >= ApplicationTicks)
                 continue;
-            Change(MembershipChange.Admit(node, address), $"Adding {Words.Member(node, address)} as a learner at its request.");
+            Change(MembershipChange.Admit(node, address), $"Adding {PeerText.Member(node, address)} as a learner at its request.");
             return true;
         }
 

@@ -26,10 +26,10 @@ internal sealed class PeerFinder
     private readonly PeerFinderOptions _options;
     private readonly IPeerPort _port;
     private readonly Contacts _contacts = new();
-    private readonly Founder _founder;
+    private readonly Bootstrapper _founder;
     private readonly PeerConnections _connections;
     private readonly Admission _admission;
-    private readonly Obstacles _obstacles;
+    private readonly WaitReasons _obstacles;
     private readonly DeploymentView _deployment;
     private readonly OwnAddress _address;
     private long _now;
@@ -48,17 +48,17 @@ internal sealed class PeerFinder
     {
         (_options, _port, _address) = (options, port, new OwnAddress(options));
         _deployment = new DeploymentView(options.Run, port, _contacts);
-        _founder = new Founder(options, port, _contacts, random);
+        _founder = new Bootstrapper(options, port, _contacts, random);
         _connections = new PeerConnections(options.Self, port);
         _admission = new Admission(options.Self, port, _connections);
-        _obstacles = new Obstacles(port);
+        _obstacles = new WaitReasons(port);
 
         // Nodes that may rely on this node's binding must be probed before it switches to another proposal.
         foreach (string address in HasCluster(port.Status) ? [] : options.Bound?.Known ?? [])
             _contacts.Know(address, _now);
     }
 
-    /// <inheritdoc cref="Obstacles.Waiting"/>
+    /// <inheritdoc cref="WaitReasons.Waiting"/>
     public string Waiting => _obstacles.Waiting;
 
     public void Tick()
@@ -187,7 +187,7 @@ internal sealed class PeerFinder
     private bool MayLoseIdentity(RaftStatus status) =>
         status.Commit > LogIndex.Zero && status.ConfigurationIndex > status.Commit && !_port.HasCommittedIdentity;
 
-    private bool IsForeign(PeerReport other, RaftStatus status) => Belonging.AreTwoClusters(ClusterOf(status), other.Cluster);
+    private bool IsForeign(PeerReport other, RaftStatus status) => IdentityConflicts.AreTwoClusters(ClusterOf(status), other.Cluster);
 
     // If either side has no identity, as when formats were never activated, the configuration decides.
     private bool IsOwn(PeerReport other, RaftStatus status) => other.HasCluster && !IsForeign(other, status)
@@ -324,7 +324,7 @@ internal sealed class PeerFinder
     {
         if (IsForeign(other, status))
             _port.ReportClusters(HasCluster(status) ? Report(status) with { Address = _address.Best } : _firstClusterSeen!, other);
-        else if (Belonging.AreDuplicates((other.Node, other.Run), (_options.Self, _options.Run)))
+        else if (IdentityConflicts.AreDuplicates((other.Node, other.Run), (_options.Self, _options.Run)))
             _port.ReportDuplicate(other);
     }
 
@@ -335,7 +335,7 @@ internal sealed class PeerFinder
             return;
         _hasLoggedWithheld = true;
         if (_connections.Unverified.Count > 0)
-            _port.Tell(DiscoveryEvent.Decided, Obstacles.Withheld(_connections.Unverified));
+            _port.Tell(DiscoveryEvent.Decided, WaitReasons.Withheld(_connections.Unverified));
     }
 
     // Returns a description of what the node is waiting for.
@@ -370,17 +370,17 @@ internal sealed class PeerFinder
             return $"The leader at {leader.Address} supports log format {leader.Formats}, but this build supports {_options.Formats}.";
         if (own.HasCluster)
             return string.Join(' ', Hints(nodes).Prepend(_obstacles.NoLeader(status.Configuration, [own, .. nodes], _now)));
-        return leader is not null ? $"It waits to be added by the leader, {Words.Member(leader.Node, leader.Address)}. {Obstacles.AddressAdvice(own)}"
-            : nodes.Length > 0 ? $"It waits for the cluster at {Words.List(nodes, static node => node.Address)} to elect a leader."
-            : Obstacles.Objection(own);
+        return leader is not null ? $"It waits to be added by the leader, {PeerText.Member(leader.Node, leader.Address)}. {WaitReasons.AddressAdvice(own)}"
+            : nodes.Length > 0 ? $"It waits for the cluster at {PeerText.List(nodes, static node => node.Address)} to elect a leader."
+            : WaitReasons.Objection(own);
     }
 
     private IEnumerable<string> Hints(PeerReport[] nodes)
     {
         if (nodes.FirstOrDefault(node => !_contacts.Reaches(node)) is { } hidden)
-            yield return Obstacles.Unreachable(hidden);
+            yield return WaitReasons.Unreachable(hidden);
         if (_connections.Withheld.Any())
-            yield return Obstacles.Withheld([.. _connections.Withheld]);
+            yield return WaitReasons.Withheld([.. _connections.Withheld]);
         if (_deployment.Failure.Length > 0)
             yield return $"Discovery is incomplete: {_deployment.Failure}.";
     }
@@ -393,7 +393,7 @@ internal sealed class PeerFinder
         foreach (Contact contact in _contacts.All.Where(contact => contact.Answer?.Node == _joins))
             contact.IsDue = true;
         if (!status.Configuration.IsMember(_options.Self))
-            _port.Tell(DiscoveryEvent.Decided, $"Requesting to join the cluster whose leader is {Words.Member(leader.Node, leader.Address)}.");
+            _port.Tell(DiscoveryEvent.Decided, $"Requesting to join the cluster whose leader is {PeerText.Member(leader.Node, leader.Address)}.");
     }
 
     private void Probe(RaftStatus status, bool seeks, Contact? movedLeader)

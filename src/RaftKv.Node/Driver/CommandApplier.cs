@@ -28,7 +28,7 @@ public sealed class CommandApplier(
     private readonly List<Command> _commands = [];
     private readonly List<long> _ownRequests = [];
     private readonly List<ReadOnlyMemory<byte>> _results = [];
-    private AnswerList _answers = [];
+    private ResultList _answers = [];
     private long _session = session;
     private LogIndex _applied = applied;
     private LogFormat _format = LogFormat.First;
@@ -42,7 +42,7 @@ public sealed class CommandApplier(
     public AppliedInput Apply(IReadOnlyList<ReadOnlyMemory<Entry>> pages)
     {
         ArgumentNullException.ThrowIfNull(pages);
-        _answers = Spares<AnswerList>.Take();
+        _answers = SharedPool<ResultList>.Take();
         return ApplyAfter(LogIndex.Zero, pages);
     }
 

@@ -4,7 +4,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Driver;
 
 /// <summary>Passes the core's events to the parts of the driver.</summary>
-internal sealed class EventFollower(DriverContext context, DriverParts parts, Stopping stopping)
+internal sealed class EventFollower(DriverContext context, DriverParts parts, StopCoordinator stopping)
 {
     public void Follow(RaftEvent happening)
     {

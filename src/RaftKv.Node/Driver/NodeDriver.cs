@@ -23,13 +23,13 @@ public sealed class NodeDriver
     private readonly DriverState _state;
     private readonly DriverContext _context;
     private readonly DriverParts _parts;
-    private readonly Stopping _stopping;
+    private readonly StopCoordinator _stopping;
     private readonly RepairCoordinator _repairs;
     private readonly ReadyDispatch _dispatch;
     private readonly Readiness _readiness;
 
     // Null if the transport retains messages after Send returns.
-    private readonly TakenReadys? _readys;
+    private readonly InFlightReadys? _readys;
 
     // Reported at the next tick, to avoid a loop: the core reacts with a message, which a full queue would drop and report again immediately.
     private readonly SortedSet<NodeId> _unreachable = [];
@@ -43,10 +43,10 @@ public sealed class NodeDriver
         (_core, _state) = (core, new DriverState(start));
         _context = new DriverContext(options, core, log, machine, transport, observer, _state);
         _parts = new DriverParts(_context, start);
-        _stopping = new Stopping(_context, _parts);
+        _stopping = new StopCoordinator(_context, _parts);
         _repairs = new RepairCoordinator(_context, _parts, _stopping);
         _readiness = new Readiness(_context, _parts, _stopping);
-        _readys = transport.KeepsMessages ? null : new TakenReadys(core);
+        _readys = transport.KeepsMessages ? null : new InFlightReadys(core);
         _dispatch = new ReadyDispatch(_context, _parts, _readys, _stopping);
         options.MembersChanged?.Invoke(start.Configuration);
         if (!_stopping.StopsUnder(start.Configuration) && !_repairs.Begin(start.Configuration))
@@ -83,7 +83,7 @@ public sealed class NodeDriver
     /// <summary>The cluster's health as reported by the leader, or null without a leader's report.</summary>
     public ClusterHealth? Health => StopReason is null && _parts.Repair is null ? _parts.Autopilot.Health : null;
 
-    /// <inheritdoc cref="Stopping.IsHandedOver"/>
+    /// <inheritdoc cref="StopCoordinator.IsHandedOver"/>
     internal bool IsHandedOver => StopReason is not null || _stopping.IsHandedOver;
 
     /// <inheritdoc cref="Readiness.Impasse"/>

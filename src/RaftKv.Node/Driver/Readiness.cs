@@ -7,7 +7,7 @@ namespace RaftKv.Node.Driver;
 /// Decides whether a member is ready, so that a rollout may stop the next one. A ready member serves requests, has caught up, and has its intended
 /// role.
 /// </summary>
-internal sealed class Readiness(DriverContext context, DriverParts parts, Stopping stopping)
+internal sealed class Readiness(DriverContext context, DriverParts parts, StopCoordinator stopping)
 {
     // Election timeouts without a leader after which the reason is logged.
     private const int QuietTimeouts = 3;

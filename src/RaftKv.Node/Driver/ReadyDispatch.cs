@@ -6,7 +6,7 @@ namespace RaftKv.Node.Driver;
 /// <summary>
 /// Dispatches the work of a <see cref="Ready"/> to the log, the transport and the state machine, and its results to the pending requests.
 /// </summary>
-internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, TakenReadys? readys, Stopping stopping)
+internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, InFlightReadys? readys, StopCoordinator stopping)
 {
     private readonly EventFollower _events = new(context, parts, stopping);
 

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Driver;
 /// Decides when to repair a damaged log or rebuild a diverged state, and routes inputs to the <see cref="RepairTask"/> while it runs. The member does
 /// nothing else meanwhile.
 /// </summary>
-internal sealed class RepairCoordinator(DriverContext context, DriverParts parts, Stopping stopping)
+internal sealed class RepairCoordinator(DriverContext context, DriverParts parts, StopCoordinator stopping)
 {
     private readonly Attestation _attestation = parts.Attestation;
     private bool _hasLoggedDamage;

@@ -29,7 +29,7 @@ public sealed class EntryStore
         _group = new GroupLog(log, group, founding);
         Replacement = new StateReplacement(_group);
         Repair = new EntryRepair(_group, Replacement);
-        NewStart = new NewStart(_group);
+        NewClusterLog = new NewClusterLog(_group);
     }
 
     /// <summary>Whether nothing has ever been stored for the group.</summary>
@@ -42,10 +42,10 @@ public sealed class EntryStore
     public StateReplacement Replacement { get; }
 
     /// <summary>The group's members, or null if none are recorded or the log is damaged.</summary>
-    internal MembersOnRecord? MembersOnRecord => IsFresh || !Repair.Damage.IsNone ? null : _group.MembersOnRecord();
+    internal LoggedMembers? LoggedMembers => IsFresh || !Repair.Damage.IsNone ? null : _group.LoggedMembers();
 
     /// <summary>Starts the group in a new cluster, or moves it to another one.</summary>
-    internal NewStart NewStart { get; }
+    internal NewClusterLog NewClusterLog { get; }
 
     /// <summary>
     /// Returns the incarnation that the group's messages carry. It differs from the process's if the group's log has been lost since that was

@@ -112,7 +112,7 @@ public sealed class GroupDamage
     {
         List<string> lost =
             [.. missing.Select(range => range.First == range.Last ? $"entry {range.First}" : $"entries {range.First} to {range.Last}")];
-        if (DamageNotes.IsLost(log) && log.State(group).IsEmpty)
+        if (DamageRecords.IsLost(log) && log.State(group).IsEmpty)
             return $"all entries of group {group} (the log could not be read and was set aside; its files end with .damaged)";
         if (isDoubtful)
             lost.Add("possibly newer entries or the term and vote");

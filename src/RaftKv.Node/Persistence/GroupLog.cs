@@ -20,8 +20,8 @@ internal sealed class GroupLog
         State = IsFresh
             ? new NodeState(default, LogPosition.Zero, founding)
             {
-                Epoch = DamageNotes.FreshEpoch(log),
-                IsDoubtful = DamageNotes.IsLost(log),
+                Epoch = DamageRecords.FreshEpoch(log),
+                IsDoubtful = DamageRecords.IsLost(log),
             }
             : Decode(stored);
         if (State.MovedTo != 0)
@@ -121,7 +121,7 @@ internal sealed class GroupLog
     }
 
     /// <summary>Returns the members of the last configuration, committed or not, or null if it has none.</summary>
-    public MembersOnRecord? MembersOnRecord()
+    public LoggedMembers? LoggedMembers()
     {
         Configuration[] all = [State.Configuration, .. State.ConfigurationEntries.Select(ReadConfiguration)];
         Configuration present = all[^1];
@@ -133,7 +133,7 @@ internal sealed class GroupLog
             : areKept && Array.TrueForAll(all, configuration => configuration.Members().AsSpan().SequenceEqual(members));
         // A member that ever had peers has an address on record.
         bool wasAlwaysAlone = members.Length == 1 && present.AddressOf(first) is null;
-        return new MembersOnRecord(all, areFounders || wasAlwaysAlone);
+        return new LoggedMembers(all, areFounders || wasAlwaysAlone);
     }
 
     /// <summary>Returns the index of the last readable, committed configuration that includes a member, or null if there is none.</summary>

@@ -18,7 +18,7 @@ internal sealed class DataDirectory : IDisposable
     private readonly bool _ownsRoot;
     private readonly IDisposable _lock;
     private LogDirectory? _log;
-    private OwnLog? _ownLog;
+    private CustomLog? _ownLog;
     private IStorageDirectory? _inner;
 
     private DataDirectory(IStorageDirectory root, bool ownsRoot, IDisposable lockHeld)
@@ -44,7 +44,7 @@ internal sealed class DataDirectory : IDisposable
             if (!wasForced)
                 directory.RequireOwn(options);
             directory.FindLog(options);
-            ForcedStart.Finish(directory);
+            ForcedNewCluster.Finish(directory);
             if (wasForced)
                 directory.RequireOwn(options);
             return directory;
@@ -97,7 +97,7 @@ internal sealed class DataDirectory : IDisposable
         if (options.OpenLog is null)
             _log = LogDirectory.Open(_root, identity, options.LogDirectory);
         else
-            _ownLog = OwnLog.Open(_root, identity, options);
+            _ownLog = CustomLog.Open(_root, identity, options);
     }
 
     /// <summary>Moves the log to the location that <see cref="FindLog"/> has checked, and records that location.</summary>

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Start;
 /// <summary>The errors for a directory that cannot be used.</summary>
 internal static class DirectoryErrors
 {
-    public static RaftKvException LogMissing(IStorageDirectory root, LogPlace place, string finding) => Wrong(
+    public static RaftKvException LogMissing(IStorageDirectory root, LogLocation place, string finding) => Wrong(
         $"The log of the member in {root.Path} is missing: {finding}. It was last in {place.Path}. Mount that disk, or specify the log's new "
         + "path. If the log is lost permanently, empty the data directory too, and the other members refill it. A sole member needs a backup.");
 

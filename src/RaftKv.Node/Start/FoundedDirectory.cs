@@ -31,7 +31,7 @@ internal static class FoundedDirectory
             throw Occupied($"The directory {root.Path} already belongs to node {found.NodeId} of cluster {found.ClusterId}.");
         Configuration[] configurations =
         [
-            .. groups.Select(group => FoundingConfiguration.Of(group, options)),
+            .. groups.Select(group => InitialConfiguration.Of(group, options)),
         ];
         directory.FindLog(options);
         // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
@@ -42,7 +42,7 @@ internal static class FoundedDirectory
             foreach ((FoundedGroup group, Configuration configuration) in groups.Zip(configurations))
             {
                 using IStorageDirectory state = directory.OpenStore(group.Group);
-                NewStart start = new EntryStore(log, group.Group, configuration).NewStart;
+                NewClusterLog start = new EntryStore(log, group.Group, configuration).NewClusterLog;
                 start.BeginAfter(group.PlaceState(state));
                 if (group.Follows?.Invoke() is { } former)
                     start.GoOn(former);

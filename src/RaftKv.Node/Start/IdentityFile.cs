@@ -23,7 +23,7 @@ namespace RaftKv.Node.Start;
 /// </code>
 /// The file is written under a temporary name, flushed and renamed, so it is either complete or absent. A crash during the first start
 /// therefore leaves a directory that starts fresh. <c>identity.next</c> has the same format, and exists while the directory is being moved
-/// to another cluster (<see cref="ForcedStart"/>).
+/// to another cluster (<see cref="ForcedNewCluster"/>).
 /// </remarks>
 internal static class IdentityFile
 {
@@ -39,7 +39,7 @@ internal static class IdentityFile
     private const ushort VersionWithLogPlace = 2;
     private const int PlaceBytes = 9;
     private const byte BuiltInLog = 1;
-    private const byte OwnLog = 2;
+    private const byte CustomLog = 2;
     private const int FixedBytes = 24;
     private const int ChecksumBytes = 4;
     private const int BytesMax = 128 * 1024;
@@ -130,13 +130,13 @@ internal static class IdentityFile
         };
     }
 
-    private static byte[] EncodePlace(LogPlace place)
+    private static byte[] EncodePlace(LogLocation place)
     {
-        byte[] bytes = [place.StoreIdentity is null ? BuiltInLog : OwnLog, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(place.Path)];
+        byte[] bytes = [place.StoreIdentity is null ? BuiltInLog : CustomLog, .. new byte[sizeof(long)], .. Encoding.UTF8.GetBytes(place.Path)];
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(1), place.StoreIdentity ?? 0);
         return bytes;
     }
 
-    private static LogPlace DecodePlace(ReadOnlySpan<byte> bytes) =>
+    private static LogLocation DecodePlace(ReadOnlySpan<byte> bytes) =>
         new(Encoding.UTF8.GetString(bytes[PlaceBytes..]), bytes[0] == BuiltInLog ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes[1..]));
 }

@@ -116,7 +116,7 @@ internal sealed class LogDirectory : IDisposable
             (owner with { IsFinal = false }).Write(Files);
             Fill(options);
         }
-        NodeIdentity claimed = identity with { Log = _isInner ? null : new LogPlace(Files.Path) };
+        NodeIdentity claimed = identity with { Log = _isInner ? null : new LogLocation(Files.Path) };
         if (claimed != identity)
             IdentityFile.Replace(_root, claimed);
         LogOwner? found = LogOwner.Read(Files);

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Start;
 internal sealed record NodeIdentity(string ClusterId, NodeId NodeId, ulong Incarnation)
 {
     /// <summary>The log's location, or null for the folder <c>wal</c>.</summary>
-    public LogPlace? Log { get; init; }
+    public LogLocation? Log { get; init; }
 
     /// <summary>Returns the incarnation that Raft messages carry. It changes if either the directory or its log is lost and recreated.</summary>
     /// <param name="log">The log's own identity.</param>

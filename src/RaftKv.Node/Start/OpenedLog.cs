@@ -63,7 +63,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     {
         try
         {
-            DamageNotes.Write(log, number, hasSetAside());
+            DamageRecords.Write(log, number, hasSetAside());
             GroupNumbers.ReleaseAbandoned(log);
             return new OpenedLog(log, unreadable);
         }

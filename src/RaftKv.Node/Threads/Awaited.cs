@@ -52,7 +52,7 @@ internal sealed class Awaited<T>(Action release) : Reply<T>
 
     private void Cancel(CancellationToken token)
     {
-        using OwnThread.Stay stay = OwnThread.Enter();
+        using OwnThread.Scope stay = OwnThread.Enter();
         TryFail(new TaskCanceledException(null, null, token));
     }
 }

@@ -25,7 +25,7 @@ internal static class InPlaceAwait
         where TAwaiter : struct, ICriticalNotifyCompletion
     {
         SynchronizationContext? present = SynchronizationContext.Current;
-        SynchronizationContext.SetSynchronizationContext(Here.Instance);
+        SynchronizationContext.SetSynchronizationContext(InlineContext.Instance);
         try
         {
             awaiter.UnsafeOnCompleted(continuation);
@@ -64,9 +64,9 @@ internal static class InPlaceAwait
         public void UnsafeOnCompleted(Action continuation) => Continue(awaiter, continuation);
     }
 
-    private sealed class Here : SynchronizationContext
+    private sealed class InlineContext : SynchronizationContext
     {
-        public static Here Instance { get; } = new();
+        public static InlineContext Instance { get; } = new();
 
         public override void Post(SendOrPostCallback d, object? state) => d(state);
     }

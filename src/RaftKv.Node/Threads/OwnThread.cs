@@ -13,7 +13,7 @@ internal sealed class OwnThread : SynchronizationContext
     public static OwnThread Mark { get; } = new();
 
     /// <summary>Marks the current thread until the result is disposed of.</summary>
-    public static Stay Enter() => new(Mark);
+    public static Scope Enter() => new(Mark);
 
     /// <summary>Starts a thread that is permanently marked.</summary>
     public static void Start(string name, Action run) => new Thread(() =>
@@ -42,11 +42,11 @@ internal sealed class OwnThread : SynchronizationContext
     }
 
     /// <summary>Restores the previous context when disposed of.</summary>
-    internal readonly ref struct Stay
+    internal readonly ref struct Scope
     {
         private readonly SynchronizationContext? _before;
 
-        public Stay(SynchronizationContext? context)
+        public Scope(SynchronizationContext? context)
         {
             _before = Current;
             SetSynchronizationContext(context);

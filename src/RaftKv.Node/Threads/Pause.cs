@@ -19,7 +19,7 @@ internal static class Pause
     // Mark the thread, because a custom time provider's timers and token cancellations can run on any thread.
     private static void End(object? over)
     {
-        using OwnThread.Stay stay = OwnThread.Enter();
+        using OwnThread.Scope stay = OwnThread.Enter();
         ((TaskCompletionSource)over!).TrySetResult();
     }
 }

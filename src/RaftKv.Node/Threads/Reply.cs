@@ -125,7 +125,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
     private void Schedule(bool canRunInline)
     {
         // These continuations are not application code: one wakes a blocked thread, and the others complete a task, which schedules its own.
-        if (_next == _wake || _next == TaskEnd.OfValue<T>.Action || _next == TaskEnd.Action)
+        if (_next == _wake || _next == AsTaskContinuation.OfValue<T>.Action || _next == AsTaskContinuation.Action)
             Continue();
         else if (_home is SynchronizationContext context)
             context.Post(_continue, this);

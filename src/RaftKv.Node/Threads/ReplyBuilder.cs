@@ -55,7 +55,7 @@ internal struct ReplyBuilder<T>
     {
         if (_reply is not RunningMethod<TMethod> running)
         {
-            _reply = running = Spares<RunningMethod<TMethod>>.Take();
+            _reply = running = SharedPool<RunningMethod<TMethod>>.Take();
             running.Method = method;
         }
         running.Context = ExecutionContext.Capture();
@@ -87,7 +87,7 @@ internal struct ReplyBuilder<T>
         {
             (Method, Context) = (default, null);
             if (!IsWornOut)
-                Spares<RunningMethod<TMethod>>.GiveBack(this);
+                SharedPool<RunningMethod<TMethod>>.GiveBack(this);
         }
 
         private void Run()

@@ -44,5 +44,5 @@ internal abstract class Scheduler : TimeProvider
     public abstract long NextRandom();
 
     /// <summary>Keeps the application's continuations off the calling thread until the result is disposed of; see <see cref="OwnThread"/>.</summary>
-    public OwnThread.Stay Enter() => new(Context);
+    public OwnThread.Scope Enter() => new(Context);
 }

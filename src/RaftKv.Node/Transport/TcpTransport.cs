@@ -58,7 +58,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         _snapshots = new SnapshotServer(options);
         _connector = new Connector(options, () => _ownAddress);
         _fetches = new SnapshotFetches(options, _threads, _connector, peer => _senders.GetValueOrDefault(peer)?.Address);
-        TwinCheck twins = new(
+        DuplicateMemberCheck twins = new(
             options, _connector, peer => _senders.GetValueOrDefault(peer) is { } sender ? (sender.Address, sender.PeerRun) : null);
         Probes = new Probes(options, _connector);
         ConnectionServer server = new(options, receiver, _snapshots, Probes, peer => _senders.GetValueOrDefault(peer));
@@ -219,7 +219,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         _threads.Add(() =>
         {
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(_stopped, token);
-            reply.SetResult(new MembershipAsker(_connector).Ask(member, address, request, either.Token));
+            reply.SetResult(new MembershipClient(_connector).Ask(member, address, request, either.Token));
         });
         return reply.Task;
     }

@@ -76,7 +76,7 @@ public sealed class TcpTransportOptions
 
     /// <summary>Handles membership requests from other nodes.</summary>
     /// <value>Default null: such requests are rejected.</value>
-    internal IMembershipDesk? Membership { get; init; }
+    internal IMembershipHandler? Membership { get; init; }
 
     /// <summary>Returns the current handler for operators.</summary>
     /// <value>Default null: operators are rejected.</value>
@@ -96,8 +96,8 @@ public sealed class TcpTransportOptions
     /// <value>Default null: no statement is sent or checked.</value>
     internal IMemberRegister? Register { get; init; }
 
-    /// <inheritdoc cref="Transport.PlainProofs"/>
-    internal PlainProofs PlainProofs => LazyInitializer.EnsureInitialized(ref field, () => new PlainProofs(Clock));
+    /// <inheritdoc cref="Transport.LegacyProofPolicy"/>
+    internal LegacyProofPolicy LegacyProofPolicy => LazyInitializer.EnsureInitialized(ref field, () => new LegacyProofPolicy(Clock));
 
     /// <summary>The total size of queued messages. Each peer has an equal share.</summary>
     /// <value>

@@ -10,7 +10,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Assembles one group's parts on a host (driver, state machine, queues and limits), and closes them at the end.</summary>
-internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
+internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
 {
     private readonly Lock _lock = new();
     private readonly HostParts _host;
@@ -20,7 +20,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
     private readonly IRevisionedMachine? _revisions;
     private readonly DriverSource _drivers;
     private readonly bool _ownsHost;
-    private readonly Joining? _joining;
+    private readonly JoinWorker? _joining;
     private readonly CancellationTokenSource _leaving = new();
     private Task? _joined;
     private Task? _disposing;
@@ -42,7 +42,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         Publisher = new StatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimit = new RequestLimit(options.PendingProposalsMax, host.Memory.Requests);
         ReadLimit = new RequestLimit(options.PendingReadsMax, host.Memory.Requests);
-        EntryStore store = new(host.Log, id, FoundingConfiguration.Of(members, options));
+        EntryStore store = new(host.Log, id, InitialConfiguration.Of(members, options));
         CompareMembers(store, members, options);
         IStateMachine machine = openMachine(store);
         _revisions = machine as IRevisionedMachine;
@@ -55,7 +55,7 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
         _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)
-            _joining = new Joining(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
+            _joining = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
 
     public GroupId Id { get; }
@@ -175,8 +175,8 @@ internal sealed class GroupParts : ICarriedGroup, IAsyncDisposable
 
     private void CompareMembers(EntryStore store, NodeId[] named, RaftNodeOptions options)
     {
-        MembersOnRecord? record = store.MembersOnRecord;
-        FoundingCheck.Require(
+        LoggedMembers? record = store.LoggedMembers;
+        InitialMembersCheck.Require(
             record, named, options, store.Incarnation(_host.Incarnation),
             unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));
         foreach (Configuration known in record?.All ?? [])

@@ -30,7 +30,7 @@ internal sealed class HostParts : IObservedHost
     private readonly TimeProvider _time;
     private readonly TaskCompletionSource<RaftKvException> _faulted = new();
     private volatile RaftKvException? _fault;
-    private readonly ConcurrentDictionary<GroupId, ICarriedGroup> _groups = new();
+    private readonly ConcurrentDictionary<GroupId, IHostedGroup> _groups = new();
     private readonly ClusterConflicts _conflicts;
     private ITimer? _ticks;
 
@@ -69,7 +69,7 @@ internal sealed class HostParts : IObservedHost
         Transport = OpenTransport(options, listener, others);
         ReadThreads = Create(ExecutorKind.Read);
         _diskThread = Create(ExecutorKind.Log);
-        CatchUpPace pace = new(options.CatchUpBytesPerSecond, _time);
+        CatchUpThrottle pace = new(options.CatchUpBytesPerSecond, _time);
         SlowFlushWarning slowFlushes = new(Logger, options.NodeId, _time);
         Disk = new DiskWorker(_diskThread, log, Transport, Metrics, slowFlushes, pace, _time, full => LogDiskSpace(options.NodeId, full), Fail);
         Metrics.Observe(this);
@@ -143,7 +143,7 @@ internal sealed class HostParts : IObservedHost
     public IPEndPoint? ListenEndPoint { get; }
 
     /// <summary>The groups that run here.</summary>
-    public ICollection<ICarriedGroup> Groups => _groups.Values;
+    public ICollection<IHostedGroup> Groups => _groups.Values;
 
     IEnumerable<IObservedGroup> IObservedHost.Groups => _groups.Values;
 
@@ -228,7 +228,7 @@ internal sealed class HostParts : IObservedHost
     public string? Conflict => _conflicts.Present;
 
     /// <summary>Returns a group that runs on this host, or null.</summary>
-    public ICarriedGroup? Find(GroupId group) => _groups.GetValueOrDefault(group);
+    public IHostedGroup? Find(GroupId group) => _groups.GetValueOrDefault(group);
 
     /// <summary>Called when a new configuration takes effect in a group.</summary>
     public void Follow(GroupId group, Configuration members)
@@ -241,13 +241,13 @@ internal sealed class HostParts : IObservedHost
             (Transport as TcpTransport)?.KeepConnected(members.IsVoter(_self) ? [.. members.Members().Where(members.IsVoter)] : []);
     }
 
-    public void Join(ICarriedGroup group)
+    public void Join(IHostedGroup group)
     {
         _groups[group.Id] = group;
         Memory.Entries.GroupJoined();
     }
 
-    public void Leave(ICarriedGroup group)
+    public void Leave(IHostedGroup group)
     {
         if (_groups.TryRemove(KeyValuePair.Create(group.Id, group)))
             Memory.Entries.GroupLeft();
@@ -306,7 +306,7 @@ internal sealed class HostParts : IObservedHost
         if (!_isLogShort || (_lookedAt != 0 && _time.GetElapsedTime(_lookedAt) < LookPause))
             return;
         _lookedAt = _time.GetTimestamp();
-        foreach (ICarriedGroup group in Groups)
+        foreach (IHostedGroup group in Groups)
             group.MakeRoom();
         if (!Disk.IsFull)
             Disk.LookForRoom();

@@ -4,13 +4,13 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>The base of the roles that collect votes or pre-votes.</summary>
-internal abstract class CampaignRole(Protocol protocol, Tally? votes) : RoleState(protocol)
+internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : RoleState(protocol)
 {
     /// <summary>
     /// The votes of the current term; null unless this member has campaigned without interruption since it raised the term. They outlast the
     /// candidate's timeout, or voters whose flush takes longer could never elect anybody. Trace: late_votes.
     /// </summary>
-    public Tally? Votes => votes;
+    public VoteTally? Votes => votes;
 
     /// <summary>The ticks since this campaign started.</summary>
     protected int Ticks { get; private set; }

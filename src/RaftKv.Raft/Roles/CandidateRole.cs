@@ -3,7 +3,7 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Raft.Roles;
 
 /// <summary>Requests votes (Raft 5.2). The candidate's own vote counts only once it is durable, or a restart could let it vote twice.</summary>
-internal sealed class CandidateRole(Protocol protocol, bool transfer) : CampaignRole(protocol, new Tally())
+internal sealed class CandidateRole(Protocol protocol, bool transfer) : CampaignRole(protocol, new VoteTally())
 {
     // The ticks after which a contested election is treated as a split vote. A winner would normally have emerged by then.
     private const int SplitTicks = 2;

@@ -7,9 +7,9 @@ namespace RaftKv.Raft.Roles;
 /// Checks that an election could be won before it increments the term (thesis 9.6). Without this step, a member that returns from a partition would
 /// depose a healthy leader with its higher term.
 /// </summary>
-internal sealed class PreCandidateRole(Protocol protocol, Tally? votes) : CampaignRole(protocol, votes)
+internal sealed class PreCandidateRole(Protocol protocol, VoteTally? votes) : CampaignRole(protocol, votes)
 {
-    private readonly Tally _preVotes = new();
+    private readonly VoteTally _preVotes = new();
 
     public override Role Kind => Role.PreCandidate;
 

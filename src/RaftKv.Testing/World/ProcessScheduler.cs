@@ -103,7 +103,7 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
         {
             if (!_jobs.TryDequeue(out Job job))
                 return;
-            using OwnThread.Stay stay = new(Home);
+            using OwnThread.Scope stay = new(Home);
             try
             {
                 job.Run();

@@ -31,7 +31,7 @@ internal sealed class PutCommand : StoreCommand
 
     public static PutCommand Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options)
     {
-        PutCommand command = Spares<PutCommand>.Take();
+        PutCommand command = SharedPool<PutCommand>.Take();
         command.Operation.Set(key, value, options ?? PutOptions.Default);
         return command;
     }
@@ -39,7 +39,7 @@ internal sealed class PutCommand : StoreCommand
     public override void Answered()
     {
         Operation.Set(default, default, PutOptions.Default);
-        Spares<PutCommand>.GiveBack(this);
+        SharedPool<PutCommand>.GiveBack(this);
     }
 }
 

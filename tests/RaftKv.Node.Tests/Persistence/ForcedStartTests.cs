@@ -9,7 +9,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Persistence;
 
-/// <summary>Source: <see cref="ForcedStart"/>: a directory moves to a new cluster atomically, whenever the process dies.</summary>
+/// <summary>Source: <see cref="ForcedNewCluster"/>: a directory moves to a new cluster atomically, whenever the process dies.</summary>
 public sealed class ForcedStartTests
 {
     private static readonly NodeId Self = new(2);
@@ -150,7 +150,7 @@ public sealed class ForcedStartTests
     private static bool IsNew(IStorageDirectory root, LogPosition applied = default)
     {
         using (DataDirectory directory = DataDirectory.Take(root, owns: false))
-            ForcedStart.Finish(directory);
+            ForcedNewCluster.Finish(directory);
         bool isNew = IdentityFile.Read(root)!.ClusterId == "orders-2";
         Assert.Equal(isNew ? Old with { ClusterId = "orders-2" } : Old, IdentityFile.Read(root));
         using IStorageDirectory files = root.OpenDirectory("wal");

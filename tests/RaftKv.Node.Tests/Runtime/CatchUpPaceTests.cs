@@ -3,7 +3,7 @@ using RaftKv.Node.Workers;
 
 namespace RaftKv.Node.Tests.Runtime;
 
-/// <summary>Source: <see cref="CatchUpPace"/>.</summary>
+/// <summary>Source: <see cref="CatchUpThrottle"/>.</summary>
 public sealed class CatchUpPaceTests
 {
     private readonly ManualTime _time = new();
@@ -11,7 +11,7 @@ public sealed class CatchUpPaceTests
     [Fact]
     public void Reads_are_limited_to_the_minimum_rate_while_nothing_is_written()
     {
-        CatchUpPace pace = new(1000, _time);
+        CatchUpThrottle pace = new(1000, _time);
         Assert.Equal(TimeSpan.FromSeconds(1), pace.Pay(1000));
         Assert.Equal(TimeSpan.FromSeconds(1.5), pace.Pay(500));
         _time.Now += TimeSpan.FromSeconds(10);
@@ -21,10 +21,10 @@ public sealed class CatchUpPaceTests
     [Fact]
     public void The_read_rate_is_always_a_multiple_of_the_write_rate()
     {
-        CatchUpPace pace = new(1000, _time);
+        CatchUpThrottle pace = new(1000, _time);
         pace.Wrote(10_000);
         _time.Now += TimeSpan.FromSeconds(1);
-        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpPace.LiveFactor), pace.Pay(10_000));
+        Assert.Equal(TimeSpan.FromSeconds(1.0 / CatchUpThrottle.LiveFactor), pace.Pay(10_000));
         _time.Now += TimeSpan.FromSeconds(1);
         Assert.Equal(TimeSpan.FromSeconds(1), pace.Pay(1000));
     }
@@ -32,7 +32,7 @@ public sealed class CatchUpPaceTests
     [Fact]
     public void Reads_are_not_delayed_without_a_rate_limit()
     {
-        CatchUpPace pace = new(0, _time);
+        CatchUpThrottle pace = new(0, _time);
         Assert.Equal(TimeSpan.Zero, pace.Pay(long.MaxValue));
     }
 }

@@ -12,7 +12,7 @@ public sealed class PeerReadsTests
     [Fact]
     public async Task A_read_that_is_repeated_while_it_is_throttled_is_read_and_charged_once()
     {
-        CatchUpPace pace = new(1000, _time);
+        CatchUpThrottle pace = new(1000, _time);
         PeerReads reads = new(pace);
         Assert.True(reads.TryBegin(new LogIndex(5)));
         Task keptBack = reads.EndAsync(new LogIndex(5), 2000).AsTask();

@@ -42,7 +42,7 @@ internal sealed class TcpMember : IAsyncDisposable
 
     public ISnapshotSource? Snapshots { get; init; }
 
-    public IMembershipDesk? Membership { get; init; }
+    public IMembershipHandler? Membership { get; init; }
 
     public LogFormatRange Formats { get; init; } = LogFormatRange.First;
 

@@ -130,7 +130,7 @@ public sealed class MembershipRequestTests : IAsyncDisposable
         return member;
     }
 
-    private sealed class Desk : IMembershipDesk
+    private sealed class Desk : IMembershipHandler
     {
         private readonly TaskCompletionSource _wasAsked = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

@@ -35,7 +35,7 @@ public sealed class SecretStretchingTests
         byte[] nonce = new byte[32];
         Assert.Empty((await AnswerAsync(options, nonce)).Proof);
 
-        options.PlainProofs.EarlierMemberSeen();
+        options.LegacyProofPolicy.EarlierMemberSeen();
         (byte[] theirs, byte[] proof) = await AnswerAsync(options, nonce);
 
         Assert.Equal(Prove(Plain, "raftkv connects", theirs, nonce), proof);
@@ -48,7 +48,7 @@ public sealed class SecretStretchingTests
     {
         ManualTime time = new();
         time.Advance(TimeSpan.FromSeconds(1));
-        PlainProofs proofs = new(time);
+        LegacyProofPolicy proofs = new(time);
         if (hasPeer)
             proofs.CurrentMemberSeen();
         Assert.False(proofs.AreAllowed(ConnectionPurpose.Discovery));

@@ -11,14 +11,14 @@ internal sealed class Attestation
 {
     private readonly DriverContext _context;
     private readonly AttestationRounds _rounds;
-    private readonly OwnSlices _own;
+    private readonly LocalDigests _own;
     private int _rebuilds;
 
     public Attestation(DriverContext context, Configuration start)
     {
         _context = context;
         _rounds = new AttestationRounds(context.Options, context.Transport, context.Observer);
-        _own = new OwnSlices(context.Options, context.Transport);
+        _own = new LocalDigests(context.Options, context.Transport);
         _rebuilds = context.Options.Rebuilds;
         Follow(start);
     }

@@ -58,5 +58,5 @@ internal static class HealthAssessment
         member is { IsAbsent: false, IsStopping: false } and ({ Votes: true, IsBehind: true } or { Kind: MemberKind.Joining });
 
     private static string? Named(IReadOnlyList<MemberView> members, Func<MemberView, bool> isMeant) =>
-        members.Any(isMeant) ? MemberWords.Of(members.Where(isMeant).Select(member => member.Id)) : null;
+        members.Any(isMeant) ? MemberListText.Of(members.Where(isMeant).Select(member => member.Id)) : null;
 }

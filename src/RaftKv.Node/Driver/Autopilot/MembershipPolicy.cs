@@ -96,7 +96,7 @@ internal static class MembershipPolicy
             members = [.. members.Select(member => member == successor ? successor with { Kind = MemberKind.Voter } : member)];
         }
         return step > 0 && promoted.Count == step
-            ? new($"Promoting {MemberWords.Of(promoted)}, because Voters is {rules.Voters} and the cluster has {voters}.") { Promoted = promoted }
+            ? new($"Promoting {MemberListText.Of(promoted)}, because Voters is {rules.Voters} and the cluster has {voters}.") { Promoted = promoted }
             : null;
     }
 
@@ -118,10 +118,10 @@ internal static class MembershipPolicy
         NodeId[] stopped = [.. members.Where(member => member is { Votes: false, IsReleased: true } or
             { Votes: false, IsStopping: true, IsAbsent: true }).Select(member => member.Id)];
         if (stopped.Length > 0)
-            return new($"Removing {MemberWords.Of(stopped)}, because of a graceful shutdown.") { Removed = stopped };
+            return new($"Removing {MemberListText.Of(stopped)}, because of a graceful shutdown.") { Removed = stopped };
         NodeId[] dead = [.. members.Where(member => !member.Votes && member.SilentTicks >= rules.RemoveTicks).Select(member => member.Id)];
         return dead.Length > 0
-            ? new($"Removing {MemberWords.Of(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
+            ? new($"Removing {MemberListText.Of(dead)}, because no response arrived within RemoveMemberAfter.") { Removed = dead }
             : null;
     }
 

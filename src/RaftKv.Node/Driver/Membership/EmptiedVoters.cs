@@ -30,6 +30,6 @@ internal sealed class EmptiedVoters
         string survivor = left is [var only] ? $"member {only}" : "the survivor with the newest log";
         return !QuorumLoss.IsLost(members.Voters.Length, left.Length)
             ? null
-            : $"The data of {MemberWords.Of(_emptied)} is gone, so there is no quorum. Restore that data, or {QuorumLoss.Recovery(survivor)}";
+            : $"The data of {MemberListText.Of(_emptied)} is gone, so there is no quorum. Restore that data, or {QuorumLoss.Recovery(survivor)}";
     }
 }

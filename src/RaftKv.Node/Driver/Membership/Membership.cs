@@ -23,7 +23,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
 
     private readonly NodeDriverOptions _options = context.Options;
     private readonly CommittedMembers _committed = new(context.Options, start, context.Core);
-    private readonly MajorityGuard _guard = new(context);
+    private readonly QuorumGuard _guard = new(context);
     private readonly RequestQueue _all = new(context.Options.RequestTicks);
     private readonly List<MembershipInput> _waiting = [];
     private readonly SortedSet<NodeId> _toNotify = [];
@@ -38,7 +38,7 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     public FormatGate Formats { get; } = new(start, context.Core);
 
     /// <summary>Decides whether this member may bootstrap the group.</summary>
-    public FoundingGate Founding { get; } = new(context, start);
+    public BootstrapGate Founding { get; } = new(context, start);
 
     /// <summary>The voters that have lost their data.</summary>
     public EmptiedVoters Emptied { get; } = new();

@@ -130,7 +130,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
                 proposal.Succeed(answer.Result);
             }
         }
-        (applied.Results as AnswerList)?.Release();
+        (applied.Results as ResultList)?.Release();
         if (applied.Through.Term > _appliedTerm)
         {
             _appliedTerm = applied.Through.Term;
@@ -168,7 +168,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     }
 
     /// <inheritdoc cref="LoggedEnvelopes.Collect"/>
-    public void CollectEnvelopes(RaftCore core, TakenReadys readys, LogIndex applied) =>
+    public void CollectEnvelopes(RaftCore core, InFlightReadys readys, LogIndex applied) =>
         _logged.Collect(core, readys.Last, readys.Done, applied);
 
     /// <summary>Fails the proposals that no leader has accepted. They are in no log.</summary>

@@ -145,7 +145,7 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
         if (_hasLogged || MayHearOfMore || !Draining.Any())
             return;
         _hasLogged = true;
-        context.Observer.StaysForOthers(MemberWords.Of(Draining));
+        context.Observer.StaysForOthers(MemberListText.Of(Draining));
     }
 
     private bool IsRunning(ReadOnlySpan<NodeId> voters) => 2 * voters.ToArray().Intersect(_notices.In(ShutdownPhase.Running)).Count() > voters.Length;

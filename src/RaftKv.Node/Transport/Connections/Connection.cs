@@ -13,7 +13,7 @@ namespace RaftKv.Node.Transport;
 internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPoint? own) : IDisposable
 {
     private readonly ConnectionStream _plain = plain;
-    private readonly ArrivedBytes _arrived = new();
+    private readonly ReceiveBuffer _arrived = new();
     private SslStream? _tls;
     private string? _closeReason;
 
@@ -51,7 +51,7 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     public bool HasRefused { get; set; }
 
     /// <summary>The received bytes that have not been consumed.</summary>
-    public ArrivedBytes Arrived => _arrived;
+    public ReceiveBuffer Arrived => _arrived;
 
     /// <summary>Whether anything can be sent. False if a TLS handshake was started and failed.</summary>
     public bool CanSend => _tls is null || _tls.IsAuthenticated;

@@ -10,7 +10,7 @@ namespace RaftKv.Node.Transport;
 /// the node.
 /// </summary>
 internal sealed class ConnectionAcceptor(
-    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IConnectionServer server, TwinCheck twins,
+    TcpTransportOptions options, WorkerPool threads, ITransportReceiver receiver, IConnectionServer server, DuplicateMemberCheck twins,
     Func<NodeId, bool> isPeer)
 {
     /// <summary>How many connections may wait to be accepted.</summary>
@@ -170,7 +170,7 @@ internal sealed class ConnectionAcceptor(
     {
         (Handshake? hello, Refusal? refused) = heard;
         if (connection.HasPlainProof && hello?.Purpose != ConnectionPurpose.Operator)
-            options.PlainProofs.EarlierMemberSeen();
+            options.LegacyProofPolicy.EarlierMemberSeen();
         string? misnamed = hello is null
             ? null
             : TlsHandshake.JudgeNames(connection, options, hello.Purpose == ConnectionPurpose.Operator ? NodeId.None : hello.From);

@@ -94,9 +94,9 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             if (greeting.Purpose != ConnectionPurpose.Messages)
                 connection.ProbeByKernel(2 * options.SilenceTimeout);
             if (connection.HasPlainProof)
-                options.PlainProofs.EarlierMemberSeen();
+                options.LegacyProofPolicy.EarlierMemberSeen();
             else if (greeting.Purpose == ConnectionPurpose.Messages)
-                options.PlainProofs.CurrentMemberSeen();
+                options.LegacyProofPolicy.CurrentMemberSeen();
             return (connection, null);
         }
         catch (Exception e)

@@ -72,7 +72,7 @@ internal sealed class SecretHandshake(TcpTransportOptions options)
         if (!TryTake(connection, out byte[] theirs))
             return RefusalOr(connection, NotAsked, waits: true);
         bool isStretched = theirs.AsSpan().EndsWith(Stretches);
-        if (!isStretched && !options.PlainProofs.AreAllowed(purpose))
+        if (!isStretched && !options.LegacyProofPolicy.AreAllowed(purpose))
             return Withheld;
         byte[] key = isStretched ? _keys[byPrevious ? 1 : 0].Stretched : _keys[byPrevious ? 1 : 0].Plain;
         byte[] covered = [.. own, .. theirs, .. connection.ChannelBinding];

@@ -14,21 +14,21 @@ internal sealed class HttpDialer(string clusterId)
 {
     private const int AddressesMax = 256;
 
-    private static readonly Way[] Ways =
+    private static readonly HttpVariant[] Ways =
     [
         new(Uri.UriSchemeHttp, HttpVersion.Version11), new(Uri.UriSchemeHttps, HttpVersion.Version11),
         new(Uri.UriSchemeHttp, HttpVersion.Version20), new(Uri.UriSchemeHttps, HttpVersion.Version20),
     ];
 
-    private readonly ConcurrentDictionary<EndPoint, Way> _known = [];
+    private readonly ConcurrentDictionary<EndPoint, HttpVariant> _known = [];
 
     /// <returns>The stream, and the address of this machine that it uses.</returns>
     /// <exception cref="SocketException">The port cannot be reached.</exception>
     /// <exception cref="IOException">No member is reachable through the port.</exception>
     public async Task<(Stream Stream, IPAddress Local)> DialAsync(EndPoint address, Action? accepted, CancellationToken token)
     {
-        Way? known = _known.GetValueOrDefault(address);
-        foreach (Way way in Ways.OrderBy(way => way != known))
+        HttpVariant? known = _known.GetValueOrDefault(address);
+        foreach (HttpVariant way in Ways.OrderBy(way => way != known))
         {
             if (await TryAsync(address, way, accepted, token).ConfigureAwait(false) is not { } opened)
                 continue;
@@ -41,7 +41,7 @@ internal sealed class HttpDialer(string clusterId)
     }
 
     // Returns null if the port does not support this combination. Each stream has its own socket, so a dead socket is never reused.
-    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, Way way, Action? accepted, CancellationToken token)
+    private async Task<(Stream, IPAddress)?> TryAsync(EndPoint address, HttpVariant way, Action? accepted, CancellationToken token)
     {
         Socket socket = new(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         HttpMessageInvoker client = ClientOver(socket);
@@ -99,7 +99,7 @@ internal sealed class HttpDialer(string clusterId)
         });
     }
 
-    private HttpRequestMessage Request(EndPoint address, Way way)
+    private HttpRequestMessage Request(EndPoint address, HttpVariant way)
     {
         bool upgrades = way.Version == HttpVersion.Version11;
         string url = $"{way.Scheme}://{MemberEndPoint.Format(address)}{HttpTunnel.Path}";
@@ -125,5 +125,5 @@ internal sealed class HttpDialer(string clusterId)
         ? "its application runs, but its store has stopped"
         : $"its port responds to {HttpTunnel.Path} with HTTP status {(int)status}: that application must call UseHttpPort";
 
-    private sealed record Way(string Scheme, Version Version);
+    private sealed record HttpVariant(string Scheme, Version Version);
 }

@@ -39,7 +39,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private bool _isOutageLogged;
     private bool _wasConnected;
     private Refusal? _refusal;
-    private readonly Demand _demand;
+    private readonly ConnectionDemand _demand;
 
     // Held while Flush sends. Guards the five fields below, of which the first is also read without it. While a thread drains the queue, no other
     // thread touches the last three.
@@ -66,7 +66,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _commitDelay = new CommitDelay(ThreadTime.Instance, SendDelayed);
         _backoff = new Backoff(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
-        _demand = new Demand(options.IdleTimeout, options.Clock, () => threads.Add(Run));
+        _demand = new ConnectionDemand(options.IdleTimeout, options.Clock, () => threads.Add(Run));
     }
 
     public EndPoint Address { get; }
@@ -99,7 +99,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     /// <summary>Called on the sender's thread when a new connection has replaced a broken one, if the peer has no keepalive.</summary>
     public Action Reconnected { private get; init; } = static () => { };
 
-    /// <inheritdoc cref="Demand.Begin"/>
+    /// <inheritdoc cref="ConnectionDemand.Begin"/>
     public void Start(bool isStanding) => _demand.Begin(isStanding);
 
     /// <summary>Queues a message. When the queue is full the message is dropped and the peer reported unreachable.</summary>

@@ -10,7 +10,7 @@ internal sealed class SnapshotServer : IDisposable
     private const int ProgressBytes = 64 * 1024;
 
     private readonly TcpTransportOptions _options;
-    private readonly SnapshotShelf? _shelf;
+    private readonly SnapshotRegistry? _shelf;
     private readonly RateLimit _rate;
 
     public SnapshotServer(TcpTransportOptions options)
@@ -18,7 +18,7 @@ internal sealed class SnapshotServer : IDisposable
         _options = options;
         _rate = new RateLimit(options.SnapshotBytesPerSecondMax, options.Clock);
         if (options.Snapshots is { } source)
-            _shelf = new SnapshotShelf(source, options.SnapshotStreamsMax, options.SnapshotKeepTime, options.Clock);
+            _shelf = new SnapshotRegistry(source, options.SnapshotStreamsMax, options.SnapshotKeepTime, options.Clock);
     }
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>

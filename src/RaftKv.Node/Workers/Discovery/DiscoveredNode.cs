@@ -11,5 +11,5 @@ namespace RaftKv.Node.Workers;
 /// <param name="Post">Posts an input to the driver.</param>
 /// <param name="Stopping">Cancelled when the node begins to stop.</param>
 internal sealed record DiscoveredNode(
-    ICarriedGroup Group, TcpTransport Transport, Func<long> Disk, Func<bool> HasCommittedIdentity, Action<NodeInput> Post,
+    IHostedGroup Group, TcpTransport Transport, Func<long> Disk, Func<bool> HasCommittedIdentity, Action<NodeInput> Post,
     CancellationToken Stopping);

@@ -57,7 +57,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
 
     long IPeerPort.Disk => _node!.Disk();
 
-    private ICarriedGroup Group => _node!.Group;
+    private IHostedGroup Group => _node!.Group;
 
     public void Start(DiscoveredNode node)
     {

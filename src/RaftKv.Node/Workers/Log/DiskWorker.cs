@@ -50,7 +50,7 @@ internal sealed class DiskWorker
         ITransport transport,
         NodeMetrics metrics,
         SlowFlushWarning slowFlushes,
-        CatchUpPace pace,
+        CatchUpThrottle pace,
         TimeProvider time,
         Action<string?> roomChanged,
         Action<Exception> failed)
@@ -70,7 +70,7 @@ internal sealed class DiskWorker
     }
 
     /// <summary>Throttles reads for lagging members.</summary>
-    public CatchUpPace Pace { get; }
+    public CatchUpThrottle Pace { get; }
 
     /// <summary>How many jobs wait.</summary>
     public int Waiting => _jobs.Waiting;

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Workers;
 /// Throttles and deduplicates one group's log reads for lagging members. A repeated request is covered by the read in flight. If each heartbeat
 /// caused a new read, the throttling delay would grow without bound.
 /// </summary>
-internal sealed class PeerReads(CatchUpPace pace)
+internal sealed class PeerReads(CatchUpThrottle pace)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<LogIndex> _inFlight = [];

@@ -9,7 +9,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>Posts what the transport receives to the loop.</summary>
 internal sealed class LoopReceiver(
-    NodeLoop loop, Action<NodeId, EndPoint> knocked, NodeMetrics metrics, Func<GroupId, ICarriedGroup?> find) : ITransportReceiver
+    NodeLoop loop, Action<NodeId, EndPoint> knocked, NodeMetrics metrics, Func<GroupId, IHostedGroup?> find) : ITransportReceiver
 {
     public LogFormatRange? Formats { get; init; }
 

@@ -195,7 +195,7 @@ internal sealed class NodeLoop : IPoolWork
     // deadlock on it.
     private void Run(int roundsMax, bool appliesHere = false)
     {
-        using OwnThread.Stay stay = _scheduler.Enter();
+        using OwnThread.Scope stay = _scheduler.Enter();
         IQuickWork? quick = RunLeavingQuickWork(roundsMax);
         if (appliesHere)
             quick?.RunHere();

@@ -82,7 +82,7 @@ internal sealed class GroupMachine
             Room.MakeRoom();
     }
 
-    /// <inheritdoc cref="ICarriedGroup.OpenSnapshotAsync"/>
+    /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     public async Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast)
     {
         IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync().ConfigureAwait(true);

@@ -5,7 +5,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Opens a snapshot of the group that another member requests.</summary>
-internal sealed class HostSnapshots(Executor threads, Func<GroupId, ICarriedGroup?> find) : ISnapshotSource
+internal sealed class HostSnapshots(Executor threads, Func<GroupId, IHostedGroup?> find) : ISnapshotSource
 {
     // Opening waits for the batch that is being applied, and for the loop.
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);

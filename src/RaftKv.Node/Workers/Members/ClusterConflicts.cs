@@ -6,7 +6,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Reports a second cluster or a duplicate member (<see cref="Belonging"/>) in the log and the status. Thread-safe.</summary>
+/// <summary>Reports a second cluster or a duplicate member (<see cref="IdentityConflicts"/>) in the log and the status. Thread-safe.</summary>
 /// <remarks>A finding has the same text whether a handshake or a probe made it. Only the released event ids differ.</remarks>
 /// <param name="self">This member's ID.</param>
 /// <param name="clusterId">The cluster's name.</param>
@@ -29,7 +29,7 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
 
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Finding, bool IsProbed, bool IsWhole), (long MadeAt, string Report)> _reports = [];
-    private volatile Sighting? _last;
+    private volatile ConflictReport? _last;
 
     /// <summary>The report of an ongoing conflict, or null.</summary>
     public string? Present => _last is { } last && time.GetElapsedTime(last.At) < SeenTime ? last.Report : null;
@@ -52,7 +52,7 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
     /// <inheritdoc cref="IPeerPort.ReportClusters"/>
     public void ReportClusters(PeerReport one, PeerReport other)
     {
-        string finding = Belonging.TwoClusters(clusterId, (one.Node, one.Cluster), (other.Node, other.Cluster));
+        string finding = IdentityConflicts.TwoClusters(clusterId, (one.Node, one.Cluster), (other.Node, other.Cluster));
         Publish((finding, IsProbed: true, IsWhole: true), Compare(finding, Describe(one), Describe(other)), NodeLog.Conflict);
     }
 
@@ -62,7 +62,7 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
     public void ReportDuplicate(string where, bool isProbed) => Publish(
         (where, isProbed, IsWhole: true),
         $"two processes claim to be member {self}, and {where}. Settings or a data directory were copied, or two stores that ran alone have met; "
-        + Belonging.DuplicateAdvice,
+        + IdentityConflicts.DuplicateAdvice,
         isProbed ? NodeLog.Conflict : NodeLog.SameNodeId);
 
     // The members are sorted, so that both sides report the same text.
@@ -85,10 +85,10 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
         return report;
     }
 
-    private string Seen(string report) => (_last = new Sighting(report, time.GetTimestamp())).Report;
+    private string Seen(string report) => (_last = new ConflictReport(report, time.GetTimestamp())).Report;
 
     private string Describe(PeerReport node) => Describe(
-        $"{Words.Member(node.Node, node.Address)} ({node.Cluster:x16})",
+        $"{PeerText.Member(node.Node, node.Address)} ({node.Cluster:x16})",
         new MemberHistory(SinceSeconds: 0, node.Last.Index.Value, IsRevision: false));
 
     private string Describe(string member, MemberHistory? history)
@@ -110,5 +110,5 @@ internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger lo
         _ => "less than 2 minutes",
     };
 
-    private sealed record Sighting(string Report, long At);
+    private sealed record ConflictReport(string Report, long At);
 }

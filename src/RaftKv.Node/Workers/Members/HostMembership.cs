@@ -5,7 +5,7 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Routes membership requests from other nodes to the target group.</summary>
-internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMembershipDesk
+internal sealed class HostMembership(Func<GroupId, IHostedGroup?> find) : IMembershipHandler
 {
     public async Task<MembershipAnswer> ChangeAsync(MembershipRequest request)
     {
@@ -33,7 +33,7 @@ internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMemb
         }
     }
 
-    private static MembershipAnswer Find(ICarriedGroup group, string address)
+    private static MembershipAnswer Find(IHostedGroup group, string address)
     {
         Configuration configuration = group.Status.Raft.Configuration;
         foreach (NodeId member in configuration.Members())
@@ -44,7 +44,7 @@ internal sealed class HostMembership(Func<GroupId, ICarriedGroup?> find) : IMemb
         return new MembershipAnswer(MembershipVerdict.NotDone, NodeId.None, "", $"no member has the address {address}");
     }
 
-    private static MembershipAnswer Answer(ICarriedGroup group, MembershipVerdict verdict, NodeId leader, string reason)
+    private static MembershipAnswer Answer(IHostedGroup group, MembershipVerdict verdict, NodeId leader, string reason)
     {
         Configuration configuration = group.Status.Raft.Configuration;
         return new MembershipAnswer(verdict, leader, configuration.AddressOf(leader) ?? "", reason);

@@ -157,8 +157,8 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
                 // One shared identity proves that the directories belong to the same cluster, whatever happened to other groups.
                 if (stated.Identity == own.Identity)
                     return null;
-                if (Belonging.AreTwoClusters(stated.Identity, own.Identity))
-                    foreign ??= Belonging.TwoClusters(clusterId, (member, stated.Identity), (self, own.Identity));
+                if (IdentityConflicts.AreTwoClusters(stated.Identity, own.Identity))
+                    foreign ??= IdentityConflicts.TwoClusters(clusterId, (member, stated.Identity), (self, own.Identity));
                 else if (!IsOnRecord(own, member, stated))
                     foreign ??= Unknown(member, stated.Group);
             }

@@ -6,7 +6,7 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Routes membership changes to the leader: to the local driver if this member leads, and otherwise over the network.</summary>
-internal sealed class MembershipRoute(ICarriedGroup group, ITransport transport, TimeProvider time, RaftNodeOptions options)
+internal sealed class MembershipRoute(IHostedGroup group, ITransport transport, TimeProvider time, RaftNodeOptions options)
 {
     /// <summary>Completes when the change is committed.</summary>
     /// <exception cref="RaftKvException">The change failed or its outcome is unknown. The exception's outcome says which.</exception>

@@ -31,7 +31,7 @@ internal sealed class ProposalTask : ProposalInput
     public static ProposalTask Begin(
         ReadOnlySpan<byte> payload, RequestLimit limit, NodeMetrics metrics, EnvelopePool? pool, bool endsCommitted)
     {
-        ProposalTask begun = Spares<ProposalTask>.Take();
+        ProposalTask begun = SharedPool<ProposalTask>.Take();
         begun.Renew(payload, pool);
         (begun._limit, begun._metrics, begun._endsCommitted) = (limit, metrics, endsCommitted);
         (begun._payloadBytes, begun._start) = (payload.Length, metrics.Start());
@@ -62,6 +62,6 @@ internal sealed class ProposalTask : ProposalInput
             return;
         Forget();
         (_limit, _metrics) = (null!, null!);
-        Spares<ProposalTask>.GiveBack(this);
+        SharedPool<ProposalTask>.GiveBack(this);
     }
 }

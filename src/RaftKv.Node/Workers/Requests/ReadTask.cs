@@ -23,7 +23,7 @@ internal sealed class ReadTask : ReadInput
     /// <param name="metrics">Records the outcome and the latency.</param>
     public static ReadTask Begin(RequestLimit limit, NodeMetrics metrics)
     {
-        ReadTask begun = Spares<ReadTask>.Take();
+        ReadTask begun = SharedPool<ReadTask>.Take();
         begun.Renew();
         (begun._limit, begun._metrics, begun._start) = (limit, metrics, metrics.Start());
         return begun;
@@ -49,6 +49,6 @@ internal sealed class ReadTask : ReadInput
     private void Release()
     {
         (_limit, _metrics) = (null!, null!);
-        Spares<ReadTask>.GiveBack(this);
+        SharedPool<ReadTask>.GiveBack(this);
     }
 }

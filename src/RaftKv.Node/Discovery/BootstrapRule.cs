@@ -1,0 +1,47 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>The rules by which empty nodes agree on a bootstrap proposal, once all known addresses have responded and none has a cluster.</summary>
+/// <remarks>
+/// Every empty node durably binds itself to one proposal, whether or not it is an initial member. An initial member starts its log only when all
+/// nodes that it knows are bound to its proposal, as shown by responses to probes sent after it bound itself. If the members of two proposals know
+/// each other, the one that bound itself later finds the other bound elsewhere, so at most one proposal completes. A third node that both probe tells
+/// each about the other. A node may therefore switch to a better proposal at any time, and no node waits for an initial member that is permanently
+/// gone.
+/// </remarks>
+internal static class BootstrapRule
+{
+    /// <summary>
+    /// Returns the proposal that all nodes should agree on, among those that some node is bound to and that can still complete. Returns null if there
+    /// is none.
+    /// </summary>
+    /// <param name="nodes">All known nodes, including this one, without duplicates.</param>
+    public static Configuration? Best(IReadOnlyList<PeerReport> nodes) => nodes
+        .Select(static node => node.Founding).OfType<Configuration>()
+        .Where(founding => 2 * nodes.Count(node => node.VotesIn(founding)) > founding.Voters.Length)
+        .MinBy(static founding => founding.Identity);
+
+    /// <summary>Returns the initial members, with the proposer first. The result is shorter than requested if there are too few candidates.</summary>
+    public static PeerReport[] Founders(IReadOnlyList<PeerReport> nodes, int voters) =>
+        [.. nodes.Where(static node => node.MayFound).OrderBy(static node => node.Node).Take(voters)];
+
+    /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
+    public static Configuration Propose(PeerReport[] founders, bool activatesFormats, long identity)
+    {
+        // Every build that supports discovery also supports identities, so no downgrade needs an older library format.
+        LogFormat newest = founders.Select(static founder => founder.Formats.Max).Aggregate(LogFormat.Lower);
+        LogFormat format = activatesFormats ? newest : newest with { Machine = founders.Max(static founder => founder.Formats.Min.Machine) };
+        return new Configuration(
+            [.. founders.Select(static founder => founder.Node)],
+            incarnations: [.. founders.Select(static founder => new MemberIncarnation(founder.Node, founder.Disk))],
+            addresses:
+            [
+                .. founders.Where(static founder => founder.Address.Length > 0)
+                    .Select(static founder => new MemberAddress(founder.Node, founder.Address)),
+            ],
+            format: format)
+        { Identity = identity };
+    }
+}

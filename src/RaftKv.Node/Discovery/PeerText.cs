@@ -1,0 +1,15 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>Formats parts of discovery's log messages.</summary>
+internal static class PeerText
+{
+    private const int ListedMax = 7;
+
+    public static string List<T>(IReadOnlyCollection<T> items, Func<T, string> words) =>
+        string.Join(", ", items.Take(ListedMax).Select(words)) + (items.Count > ListedMax ? $" and {items.Count - ListedMax} more" : "");
+
+    public static string Member(NodeId member, string? address) =>
+        string.IsNullOrEmpty(address) ? $"member {member}" : $"member {member} at {address}";
+}

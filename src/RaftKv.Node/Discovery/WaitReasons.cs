@@ -1,0 +1,84 @@
+using RaftKv.Diagnostics;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Discovery;
+
+/// <summary>Describes what a node is waiting for. The text is available immediately, and is logged if the wait persists.</summary>
+internal sealed class WaitReasons(IPeerPort port)
+{
+    // A normal bootstrap, join or election has finished within this many ticks.
+    private const int QuietTicks = 30;
+
+    // Ticks before the same message is logged again.
+    private const int RepeatTicks = 600;
+
+    // A restart, a rescheduled pod or a rebooted machine is back by then.
+    private const int LastingLossTicks = 600;
+
+    private long? _lostAt;
+    private string _logged = "";
+    private long _loggedAt;
+
+    /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
+    public string Waiting { get; private set; } = "";
+
+    /// <summary>The sentence for a node that has an objection to any bootstrap.</summary>
+    public static string Objection(PeerReport own) => $"It cannot bootstrap a cluster: {own.Objection}.";
+
+    /// <summary>The sentence for a replica that responds, but not at the address that it advertises.</summary>
+    public static string Unreachable(PeerReport other) => $"Member {other.Node} advertises {other.Address} but is unreachable there. If this "
+        + "persists, set Address on that replica to an address that the other replicas can reach.";
+
+    /// <summary>The sentence for recorded addresses that are not used.</summary>
+    public static string Withheld(IReadOnlyCollection<KeyValuePair<NodeId, string>> peers) =>
+        $"It does not contact {PeerText.List(peers, static peer => PeerText.Member(peer.Key, peer.Value))}, because its own discovery (Peers) does not "
+        + "lead there. Either they are down or have moved, or this data directory is a copy from another deployment, which stays separate.";
+
+    /// <summary>Describes what a member without a leader is waiting for.</summary>
+    /// <param name="members">The member's configuration.</param>
+    /// <param name="nodes">The responding nodes of its cluster, starting with the member itself.</param>
+    /// <param name="now">The current tick.</param>
+    public string NoLeader(Configuration members, IReadOnlyList<PeerReport> nodes, long now)
+    {
+        PeerReport? leader = nodes.FirstOrDefault(static node => node.Leader == node.Node);
+        NodeId[] missing = [.. members.Members().Where(member => members.IsVoter(member) && nodes.All(node => node.Node != member))];
+        if (leader is not null || (IsMajority(members.Voters, missing) && IsMajority(members.VotersOutgoing, missing)))
+        {
+            _lostAt = null;
+            return leader is null
+                ? "It waits for a leader to be elected."
+                : $"It waits to be reached by the leader, {PeerText.Member(leader.Node, leader.Address)}. {AddressAdvice(nodes[0])}";
+        }
+
+        string lost = "There is no quorum. It waits for "
+            + $"{PeerText.List(missing, member => PeerText.Member(member, members.AddressOf(member)))}. {QuorumLoss.StartMissing}";
+        if (now - (_lostAt ??= now) < LastingLossTicks)
+            return lost;
+        PeerReport newest = nodes.OrderByDescending(static node => node.Last)
+            .ThenByDescending(node => members.IsVoter(node.Node)).ThenBy(static node => node.Node).First();
+        return $"{lost} Only if their data is lost permanently: {PeerText.Member(newest.Node, newest.Address)} has the newest log ({newest.Last}), so "
+            + $"{QuorumLoss.Recovery("that member")} All replicas then need the new ClusterId.";
+    }
+
+    /// <summary>The advice for a node that the leader has yet to reach.</summary>
+    public static string AddressAdvice(PeerReport own) => $"If the leader cannot reach this replica at {own.Address}, set Address.";
+
+    /// <param name="waiting">What the node is waiting for, or empty.</param>
+    /// <param name="now">The current tick.</param>
+    public void Wait(string waiting, long now)
+    {
+        if (waiting.Length == 0)
+            _lostAt = null;
+        if (Waiting.Length == 0)
+            (_logged, _loggedAt) = ("", now);
+        Waiting = waiting;
+        if (waiting.Length == 0 || now - _loggedAt < (waiting == _logged ? RepeatTicks : QuietTicks))
+            return;
+        (_logged, _loggedAt) = (waiting, now);
+        port.Tell(DiscoveryEvent.Waits, waiting);
+    }
+
+    private static bool IsMajority(ReadOnlySpan<NodeId> voters, NodeId[] missing) =>
+        voters.IsEmpty || !QuorumLoss.IsLost(voters.Length, voters.ToArray().Count(voter => !missing.Contains(voter)));
+}

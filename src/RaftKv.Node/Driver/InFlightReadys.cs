@@ -1,0 +1,40 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>
+/// Tracks the Readys that the log still uses, which it does until it responds. Their messages need no tracking, provided that the transport does not
+/// retain them after sending. The core itself tracks the entries to be applied.
+/// </summary>
+internal sealed class InFlightReadys(RaftCore core)
+{
+    private readonly Queue<Taken> _inUse = new();
+    private long _persisted;
+
+    /// <summary>The number of the last Ready taken.</summary>
+    public long Last { get; private set; }
+
+    /// <summary>Every Ready up to this number has been returned to the core.</summary>
+    public long Done => _inUse.TryPeek(out Taken first) ? first.Number - 1 : Last;
+
+    public void Add(Ready ready, bool isForLog)
+    {
+        Last = ready.Number;
+        _inUse.Enqueue(new Taken(ready, ready.Number, isForLog));
+    }
+
+    /// <summary>Records that the log has finished with all Readys up to a number.</summary>
+    public void Persisted(long number) => _persisted = Math.Max(_persisted, number);
+
+    /// <summary>Returns the Readys that are no longer in use to the core.</summary>
+    public void HandBack()
+    {
+        while (_inUse.TryPeek(out Taken first) && (!first.IsForLog || first.Number <= _persisted))
+        {
+            _inUse.Dequeue();
+            core.Return(first.Ready);
+        }
+    }
+
+    private readonly record struct Taken(Ready Ready, long Number, bool IsForLog);
+}

@@ -1,0 +1,144 @@
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+
+namespace RaftKv.Node.Driver;
+
+/// <summary>Stops a member, either immediately or gracefully, and rejects later inputs with the reason.</summary>
+internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
+{
+    private readonly OpenRequests _requests = parts.Requests;
+    private readonly DriverState _state = context.State;
+    private readonly Queue<DrainedInput> _closing = new();
+    private long? _atTick;
+    private long? _drainingSince;
+    private long _graceEndsAt;
+
+    /// <summary>Why the member stopped, or null while it runs.</summary>
+    public RaftKvException? Reason { get; private set; }
+
+    /// <summary>Whether a stop was requested.</summary>
+    public bool IsAsked => _atTick is not null;
+
+    /// <summary>Whether the application has begun to shut down.</summary>
+    public bool IsDraining => _drainingSince is not null;
+
+    /// <summary>Whether a draining member has handed over what it can, so that no other member needs to connect to it any more.</summary>
+    public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
+        || (!parts.Autopilot.HoldsQuorum
+            && (parts.Autopilot.IsSettled || _requests.CatchUp.IsCutOff || _state.Tick - since >= context.Options.StopTicks)));
+
+    /// <inheritdoc cref="DrainInput"/>
+    public void Drain(long graceTicks)
+    {
+        if (IsDraining)
+            return;
+        (_drainingSince, _graceEndsAt) = (_state.Tick, _state.Tick + graceTicks);
+        parts.Shutdown.Drain(graceTicks);
+        if (parts.Repair is null)
+            parts.Autopilot.Draining();
+    }
+
+    /// <inheritdoc cref="DrainedInput"/>
+    public void Drained(DrainedInput drained)
+    {
+        _closing.Enqueue(drained);
+        parts.Shutdown.Close();
+    }
+
+    /// <summary>Advances a joint shutdown. A member that is being repaired is not part of the quorum, so it does not wait for others.</summary>
+    public void AdvanceShutdown()
+    {
+        if (parts.Repair is null)
+            parts.Shutdown.Advance();
+        while ((parts.Repair is not null || parts.Shutdown.MayClose) && _closing.TryDequeue(out DrainedInput? drained))
+            drained.Succeed();
+    }
+
+    /// <summary>Requests a stop once nothing is in flight, or after a timeout.</summary>
+    public void Ask()
+    {
+        _atTick ??= _state.Tick + context.Options.StopTicks;
+        parts.Autopilot.Stopping();
+        parts.Shutdown.Stop();
+    }
+
+    /// <summary>Fails all pending requests and rejects later ones. Idempotent.</summary>
+    public void Stop(RaftKvException reason)
+    {
+        if (Reason is not null)
+            return;
+        Reason = reason;
+        EndRequests(reason);
+        parts.Repair?.Stop();
+        context.Observer.Stopped(reason);
+    }
+
+    /// <summary>Stops the member and returns true if this build does not support a configuration's format.</summary>
+    public bool StopsUnder(Configuration configuration)
+    {
+        if (parts.Membership.Formats.Refusal(configuration) is not { } refusal)
+            return false;
+        Stop(refusal);
+        return true;
+    }
+
+    /// <summary>Fails all pending requests and abandons any snapshot fetch.</summary>
+    public void EndRequests(RaftKvException reason)
+    {
+        _requests.Stop(reason);
+        parts.Membership.Stop(reason);
+        parts.Transfer.Stop();
+    }
+
+    /// <summary>
+    /// Advances a requested stop. Requests that no leader has accepted are rejected, because they could wait for long. The member then waits, in
+    /// order, for other members that shut down to drain, for its sent requests to complete, for its vote to move to a learner (with automatic
+    /// membership), and for the others to have a leader.
+    /// </summary>
+    public void GoOn()
+    {
+        RaftKvException refusal = new(StopReasons.Stopping().Message, WriteOutcome.NotApplied, LeaderElsewhere)
+        {
+            Error = RaftKvError.Stopped,
+        };
+        _requests.Proposals.RefuseUnsent(refusal);
+        _requests.Reads.RefuseUnasked(refusal);
+        AdvanceShutdown();
+        if (parts.Shutdown.MustStay)
+        {
+            _atTick = _state.Tick + context.Options.StopTicks;
+            return;
+        }
+        bool isReleased = parts.Autopilot.IsReleased || _requests.CatchUp.IsCutOff || !parts.Membership.Configuration.IsMember(context.Options.Self);
+        bool holdsQuorum = parts.Autopilot.HoldsQuorum && !parts.Shutdown.IncludesAll;
+        bool isReady = _requests.Proposals.Count == 0 && _requests.Reads.Count == 0 && !holdsQuorum
+            && (parts.Shutdown.IsOver || (isReleased && _requests.HandOver.IsDone(context.Core)));
+        if (isReady || (_state.Tick >= _atTick && (!holdsQuorum || _state.Tick >= _graceEndsAt)))
+            Stop(StopReasons.Stopped());
+        else
+            _requests.MustAskAgain |= context.Core.HasReady;
+    }
+
+    /// <summary>Rejects an input that has a waiting caller.</summary>
+    public void Refuse(NodeInput input, RaftKvException reason)
+    {
+        (input as StateOpenedInput)?.Refuse();
+        if (input is RequestInput request)
+        {
+            request.Fail(new RaftKvException(reason.Message, WriteOutcome.NotApplied, LeaderElsewhere, reason.InnerException)
+            {
+                Error = reason.Error,
+            });
+        }
+    }
+
+    // The leader hint for rejected requests: the current leader, or the transfer target if this member leads.
+    private NodeId? LeaderElsewhere
+    {
+        get
+        {
+            NodeId leader = _state.Leader == context.Options.Self ? _requests.HandOver.Target : _state.Leader;
+            return leader == NodeId.None ? null : leader;
+        }
+    }
+}

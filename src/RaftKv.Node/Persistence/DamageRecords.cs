@@ -1,0 +1,55 @@
+using System.Buffers.Binary;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Persistence;
+
+/// <summary>
+/// Records, as soon as the log is opened, which groups may have lost data to damage. Later writes would hide the evidence from the next start.
+/// </summary>
+internal static class DamageRecords
+{
+    // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was set aside.
+    private const long NoteGroup = long.MaxValue;
+    private const int NoteBytes = 9;
+
+    /// <summary>Marks the doubtful groups in the log, and records whether a whole group may have been lost.</summary>
+    /// <param name="log">The log, just opened.</param>
+    /// <param name="number">A random number for this opening of the log.</param>
+    /// <param name="hasSetAside">Whether log files were set aside and still exist.</param>
+    /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
+    public static void Write(WriteAheadLog log, long number, bool hasSetAside)
+    {
+        bool isAnew = log.Groups.Count == 0;
+        WalBatch batch = new();
+        foreach (long group in log.Recovery.DoubtfulGroups.Where(group => group != NoteGroup))
+        {
+            ReadOnlyMemory<byte> stored = log.State(group);
+            NodeState? state = stored.IsEmpty
+                ? new NodeState(default, LogPosition.Zero, Configuration.Empty)
+                : NodeState.Decode(stored.Span);
+            if (state is { IsDoubtful: false })
+                batch.SetState(group, (state with { IsDoubtful = true }).Encode());
+        }
+        bool isLost = hasSetAside && (isAnew || IsLost(log));
+        if (log.Recovery.MayLackGroups || isLost != IsLost(log))
+        {
+            Span<byte> note = stackalloc byte[NoteBytes];
+            BinaryPrimitives.WriteInt64LittleEndian(note, number);
+            note[^1] = isLost ? (byte)1 : (byte)0;
+            batch.SetState(NoteGroup, note);
+        }
+        log.Append(batch);
+    }
+
+    /// <summary>Whether an earlier log was set aside, so that it may have held a group that is missing here.</summary>
+    internal static bool IsLost(WriteAheadLog log) => log.State(NoteGroup) is { Length: NoteBytes } note && note.Span[^1] == 1;
+
+    /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>
+    internal static long FreshEpoch(WriteAheadLog log)
+    {
+        ReadOnlyMemory<byte> note = log.State(NoteGroup);
+        return note.IsEmpty ? 0 : BinaryPrimitives.ReadInt64LittleEndian(note.Span);
+    }
+}

@@ -1,0 +1,164 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>The application's <see cref="ILogStore"/>, verified to belong to a data directory.</summary>
+/// <remarks>
+/// The identity in the data directory records the log in the store, for the same reason as with a <see cref="LogDirectory"/>. Writing it is the
+/// commit point of a move: before it the log in <c>wal</c> is valid, and after it the copy.
+/// </remarks>
+internal sealed class CustomLog : IDisposable
+{
+    private const string FolderName = "log";
+
+    private readonly IStorageDirectory _root;
+    private readonly IStorageDirectory _folder;
+    private readonly ILogger _logger;
+    private IDisposable? _lock;
+    private ILogStore? _store;
+
+    // The log that the check opened is reused, because opening reads every entry.
+    private WriteAheadLog? _found;
+
+    private CustomLog(IStorageDirectory root, IStorageDirectory folder, ILogger logger) => (_root, _folder, _logger) = (root, folder, logger);
+
+    private string Name => $"{_store!.GetType().Name} (given {_folder.Path})";
+
+    /// <summary>Opens the store. No log is changed.</summary>
+    /// <param name="root">The data directory.</param>
+    /// <param name="identity">The data directory's identity, or null if it has none yet.</param>
+    /// <param name="options">The options, with <see cref="RaftNodeOptions.OpenLog"/> set.</param>
+    /// <exception cref="RaftKvException">The log is missing, or another member's log is there.</exception>
+    public static CustomLog Open(IStorageDirectory root, NodeIdentity? identity, RaftNodeOptions options)
+    {
+        if (identity?.Log is { StoreIdentity: null } files)
+        {
+            throw DirectoryErrors.Wrong($"The log of the member in {root.Path} is in {files.Path}. Before you set OpenLog, move those files to "
+                + $"{Path.Combine(root.Path, LogDirectory.InnerName)} and start the member once without LogDirectory and OpenLog.");
+        }
+        IStorageDirectory folder = options.LogDirectory is { } path
+            ? LogDirectory.OpenOutside(root, identity, path)
+            : root.OpenDirectory(FolderName);
+        CustomLog log = new(root, folder, options.LoggerFactory?.CreateLogger(NodeLog.Category) ?? NullLogger.Instance);
+        try
+        {
+            log._lock = options.LogDirectory is null ? null : DirectoryErrors.Lock(folder);
+            log._store = OpenStore(options.OpenLog!, folder.Path);
+            log._found = WriteAheadLog.OpenExisting(log._store, root);
+            log.Check(identity);
+            return log;
+        }
+        catch
+        {
+            log.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Records that the log is in the store. A log in <c>wal</c> is moved there first, and a missing log is created.</summary>
+    public void Claim(NodeIdentity identity)
+    {
+        if (identity.Log is null)
+            Fill(identity);
+        NodeIdentity claimed = identity with { Log = new LogLocation(_folder.Path, _found?.Identity ?? identity.Log!.StoreIdentity) };
+        if (claimed != identity)
+            IdentityFile.Replace(_root, claimed);
+        LogDirectory.DeleteInner(_root);
+    }
+
+    /// <summary>Opens the log. The caller closes it before this instance.</summary>
+    public WriteAheadLog OpenLog()
+    {
+        (WriteAheadLog? found, _found) = (_found, null);
+        return found ?? Reopen();
+    }
+
+    public void Dispose()
+    {
+        _found?.Dispose();
+        (ILogStore? store, _store) = (_store, null);
+        try
+        {
+            store?.Dispose();
+        }
+        catch (Exception e)
+        {
+            // Only logged: everything acknowledged was flushed, and this error must not hide the reason why the member stops.
+            NodeLog.LogStoreNotClosed(_logger, _root.Path, e);
+        }
+        _lock?.Dispose();
+        _folder.Dispose();
+    }
+
+    private static ILogStore OpenStore(Func<string, ILogStore> open, string folder)
+    {
+        try
+        {
+            return open(folder) ?? throw new InvalidOperationException("It returned null.");
+        }
+        catch (Exception e)
+        {
+            throw new StorageIoException($"OpenLog failed for {folder}: {e.Message}", e);
+        }
+    }
+
+    private static bool HoldSame(WriteAheadLog one, WriteAheadLog other) =>
+        one.Identity == other.Identity && one.Groups.SequenceEqual(other.Groups) && one.Groups.All(group =>
+            one.LastIndex(group) == other.LastIndex(group) && one.State(group).Span.SequenceEqual(other.State(group).Span)
+            && one.TagRuns(group).SequenceEqual(other.TagRuns(group)));
+
+    private WriteAheadLog Reopen() =>
+        WriteAheadLog.OpenExisting(_store!, _root)
+        ?? throw new StorageFailedException($"The log store {Name} does not return what it has just flushed.");
+
+    private void Check(NodeIdentity? identity)
+    {
+        if (identity?.Log is { } place && _found is null)
+            throw DirectoryErrors.LogMissing(_root, place, $"the log store {Name} is empty");
+        if (_found is null || _found.Identity == identity?.Log?.StoreIdentity || (identity is { Log: null } && IsFromInterruptedStart(identity)))
+            return;
+        string remedy = identity?.Log is null
+            ? "Use an empty log store. If the data directory that belongs to that log is lost permanently, empty the store."
+            : "Use the log store that the member had before.";
+        throw DirectoryErrors.Wrong($"The log store {Name} holds a log that does not belong to {_root.Path}. {remedy}");
+    }
+
+    private bool IsFromInterruptedStart(NodeIdentity identity) =>
+        (_found!.Identity == (long)identity.Incarnation && _found.Groups.Count == 0) || UseInner(inner => HoldSame(inner, _found));
+
+    private void Fill(NodeIdentity identity)
+    {
+        if (_found is { Groups.Count: > 0 })
+            return;
+        _found?.Dispose();
+        if (!UseInner(Copy))
+            WriteAheadLog.Create(_store!, (long)identity.Incarnation);
+        _found = Reopen();
+    }
+
+    private bool Copy(WriteAheadLog inner)
+    {
+        // A copy of a damaged log would look intact.
+        if (inner.Recovery.DoubtfulGroups.Count > 0 || inner.Recovery.MayLackGroups)
+        {
+            throw new StorageIoException(
+                $"The log in {_root.Path} is damaged, so it is not moved. Run the member without OpenLog until it has released the damaged part.");
+        }
+        inner.CopyTo(_store!);
+        return true;
+    }
+
+    // Returns false if there is no log in the folder wal.
+    private bool UseInner(Func<WriteAheadLog, bool> use)
+    {
+        using IStorageDirectory files = _root.OpenDirectory(LogDirectory.InnerName);
+        if (LogDirectory.LogFiles(files).Length == 0)
+            return false;
+        using WriteAheadLog inner = WriteAheadLog.Open(files, new WalOptions { KeepWhatFollowsDamage = true });
+        return use(inner);
+    }
+}

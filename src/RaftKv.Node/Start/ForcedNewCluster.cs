@@ -1,0 +1,92 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>
+/// Moves a directory to a new cluster in which its member is the only one. Writing the file with the next identity is the commit point. Before it,
+/// the directory belongs to the old cluster. After it, the next process to open the directory completes the remaining steps, which are idempotent.
+/// </summary>
+internal static class ForcedNewCluster
+{
+    /// <summary>The result of inspecting one group.</summary>
+    public readonly record struct Finding(GroupId Group, EntryStore Store, RaftRestore Restored, string? Obstacle);
+
+    /// <summary>Completes a move that a crash interrupted after the commit point. Does nothing otherwise.</summary>
+    /// <param name="directory">The directory, whose log has been located.</param>
+    public static void Finish(DataDirectory directory)
+    {
+        if (IdentityFile.ReadNext(directory.Root) is not { } next)
+            return;
+        using WriteAheadLog log = directory.OpenPresentLog();
+        Take(directory.Root, log, next.NodeId, [.. Look(log, next.NodeId, machineApplied: null)]);
+    }
+
+    /// <summary>Writes the next identity and completes the move.</summary>
+    public static void Begin(IStorageDirectory root, WriteAheadLog log, NodeIdentity next, IReadOnlyList<Finding> groups)
+    {
+        IdentityFile.Announce(root, next);
+        Take(root, log, next.NodeId, groups);
+    }
+
+    /// <summary>Inspects every group in a log.</summary>
+    /// <param name="log">The log.</param>
+    /// <param name="self">The member.</param>
+    /// <param name="machineApplied">Returns a group's last applied entry. Null if that was already checked.</param>
+    /// <exception cref="RaftKvException">A group's log is damaged, or does not match its state machine.</exception>
+    public static IEnumerable<Finding> Look(WriteAheadLog log, NodeId self, Func<GroupId, LogPosition>? machineApplied)
+    {
+        foreach (long number in log.Groups)
+        {
+            GroupId group = new(number);
+            if (number >= GroupNumbers.ReservedFrom || log.State(number).IsEmpty)
+                continue;
+            EntryStore store = new(log, group, Configuration.Empty);
+            if (!store.Repair.Damage.IsNone)
+                throw StopReasons.Irreparable(store.Repair.Damage.Places);
+            if (Obstacle(store, self) is { } early)
+            {
+                yield return new Finding(group, store, new RaftRestore { Configuration = store.Configuration }, early);
+                continue;
+            }
+            bool isInstalling = store.Replacement.IsUnderWay;
+            if (isInstalling && machineApplied is null)
+            {
+                throw new RaftKvException(
+                    $"Group {group} was installing a snapshot when it stopped. Pass machineApplied, which reports the last applied entry.",
+                    WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+            }
+            RaftRestore restored = store.Restore(self, machineApplied?.Invoke(group) ?? store.Base);
+            if (isInstalling)
+                store.NewClusterLog.Settle(restored);
+            Configuration present = restored.ConfigurationAt(restored.Last);
+            yield return new Finding(group, store, restored, Obstacle(present, self));
+        }
+    }
+
+    private static void Take(IStorageDirectory root, WriteAheadLog log, NodeId self, IReadOnlyList<Finding> groups)
+    {
+        WalBatch batch = new();
+        foreach (Finding found in groups)
+        {
+            if (found.Obstacle is null)
+                found.Store.NewClusterLog.StageSoleMember(self, found.Restored, batch);
+        }
+        log.Append(batch);
+        IdentityFile.TakeNext(root);
+    }
+
+    // A witness is not inspected further, because it has no state machine to query.
+    private static string? Obstacle(EntryStore store, NodeId self) =>
+        store.Configuration.IsWitness(self) ? Obstacle(store.Configuration, self) : null;
+
+    private static string? Obstacle(Configuration present, NodeId self)
+    {
+        if (present.IsWitness(self))
+            return "is a witness and stores no data";
+        return present.IsMember(self) ? null : "is not a member";
+    }
+}

@@ -1,0 +1,57 @@
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>
+/// Compares the configured members with those recorded in an existing directory. It rejects a list that could bootstrap a second cluster, which is a
+/// list in which at least half of the members are not recorded.
+/// </summary>
+/// <remarks>
+/// The check applies only while the group still has its initial members. After any addition or removal the list is ignored, because it may be the
+/// initial one or any later one.
+/// </remarks>
+internal static class InitialMembersCheck
+{
+    /// <summary>Rejects options that do not match the directory.</summary>
+    /// <param name="record">The recorded members, or null if there are none.</param>
+    /// <param name="named">The group's configured members.</param>
+    /// <param name="options">The options.</param>
+    /// <param name="disk">This member's incarnation.</param>
+    /// <param name="tellUnknown">Receives the configured members that are not recorded, if they are too few to do harm.</param>
+    /// <exception cref="RaftKvException">The options do not match the directory. Nothing was changed.</exception>
+    public static void Require(LoggedMembers? record, NodeId[] named, RaftNodeOptions options, long disk, Action<string> tellUnknown)
+    {
+        if (record is not { AreFounders: true } || options.AutomaticVoters > 0)
+            return;
+
+        // A member that has replaced its disk may have installed a snapshot from the time when the group had only its first members.
+        if (!record.Present.Admits(options.NodeId, disk))
+            return;
+        NodeId[] members = record.Present.Members();
+        string directory = options.DataDirectory ?? options.Storage!.Path;
+        if (options.FoundsNothing && members.Length == 1 && members[0] == options.NodeId)
+        {
+            throw Wrong($"The directory {directory} holds a cluster that member {options.NodeId} bootstrapped alone, and cannot join another "
+                + "one. Start the member with an empty directory.");
+        }
+        NodeId[] unknown = [.. named.Except(members).Order()];
+        if (unknown.Length == 0 || options.FoundsNothing)
+            return;
+        if (2 * unknown.Length < named.Length)
+        {
+            tellUnknown(string.Join(", ", unknown));
+            return;
+        }
+        bool hasAddress = record.Present.AddressOf(members[0]) is not null;
+        string addressFirst = hasAddress ? "" : $"give member {members[0]} its address with ClusterMembers.MoveAsync, ";
+        throw Wrong($"The directory {directory} holds a cluster bootstrapped with {Words(members)}, but Members also lists {Words(unknown)}, "
+            + $"which would bootstrap a second one. To keep the data, leave only {Words(members)} in Members, {addressFirst}and add the others "
+            + "with ClusterMembers.AddAsync or JoinThrough. Otherwise, start with empty directories on all members.");
+    }
+
+    private static string Words(NodeId[] members) => MemberListText.Of(members);
+
+    private static RaftKvException Wrong(string message) =>
+        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+}

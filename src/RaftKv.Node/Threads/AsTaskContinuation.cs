@@ -1,0 +1,58 @@
+using System.Threading.Tasks.Sources;
+
+namespace RaftKv;
+
+/// <summary>
+/// Identifies the continuation that <see cref="ValueTask.AsTask"/> registers, which only completes the task. It is found by calling that method on a
+/// probe. If the runtime ever uses a new delegate each time, the continuation is treated as application code.
+/// </summary>
+internal static class AsTaskContinuation
+{
+    /// <summary>For value tasks without a result.</summary>
+    public static Action<object?>? Action { get; } = Probe.Ask();
+
+    private sealed class Probe : IValueTaskSource
+    {
+        private Action<object?>? _heard;
+
+        public static Action<object?>? Ask()
+        {
+            Probe probe = new();
+            _ = new ValueTask(probe, 0).AsTask();
+            return probe._heard;
+        }
+
+        public void GetResult(short token) => throw new InvalidOperationException("This is never over.");
+
+        public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
+
+        public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+            _heard = continuation;
+    }
+
+    /// <summary>For value tasks with a result.</summary>
+    internal sealed class OfValue<T> : IValueTaskSource<T>
+    {
+        private Action<object?>? _heard;
+
+        private OfValue()
+        {
+        }
+
+        public static Action<object?>? Action { get; } = Ask();
+
+        public T GetResult(short token) => throw new InvalidOperationException("This is never over.");
+
+        public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
+
+        public void OnCompleted(Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
+            _heard = continuation;
+
+        private static Action<object?>? Ask()
+        {
+            OfValue<T> probe = new();
+            _ = new ValueTask<T>(probe, 0).AsTask();
+            return probe._heard;
+        }
+    }
+}

@@ -1,8 +1,0 @@
-namespace RaftKv.Node.Transport;
-
-/// <summary>Handles membership requests from other nodes. Called concurrently.</summary>
-internal interface IMembershipDesk
-{
-    /// <summary>Executes the request if this member leads. Completes within the request timeout.</summary>
-    Task<MembershipAnswer> ChangeAsync(MembershipRequest request);
-}

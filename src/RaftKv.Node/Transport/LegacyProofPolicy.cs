@@ -1,0 +1,32 @@
+namespace RaftKv.Node.Transport;
+
+/// <summary>Decides whether a peer that claims to be of an earlier release gets a proof with the unstretched secret. Thread-safe.</summary>
+/// <remarks>
+/// The claim is not authenticated, so always accepting it would make stretching useless. A real member of an earlier release also dials this one and
+/// proves the secret first, which shows that it exists.
+/// </remarks>
+internal sealed class LegacyProofPolicy(TimeProvider time)
+{
+    // A member of an earlier release that knows of this one has dialed it by then.
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
+
+    private long _firstAskedAt;
+    private volatile bool _hasEarlierMember;
+    private volatile bool _hasCurrentMember;
+
+    /// <summary>A process of an earlier release has proved the secret.</summary>
+    public void EarlierMemberSeen() => _hasEarlierMember = true;
+
+    /// <summary>A member that stretches the secret has accepted this one as its peer.</summary>
+    public void CurrentMemberSeen() => _hasCurrentMember = true;
+
+    /// <summary>Whether a plain proof may be sent on an outgoing connection.</summary>
+    /// <remarks>Always allowed for operators and membership requests, which dial an address that a person has chosen and are never dialed.</remarks>
+    public bool AreAllowed(ConnectionPurpose purpose)
+    {
+        if (_hasEarlierMember || purpose is ConnectionPurpose.Operator or ConnectionPurpose.Membership)
+            return true;
+        Interlocked.CompareExchange(ref _firstAskedAt, Math.Max(1, time.GetTimestamp()), 0);
+        return !_hasCurrentMember && time.GetElapsedTime(Volatile.Read(ref _firstAskedAt)) >= Patience;
+    }
+}

@@ -1,0 +1,63 @@
+namespace RaftKv.Node.Transport;
+
+/// <summary>Decides whether a connection to a peer, and its thread, is needed: either permanently, or from a message until an idle timeout.</summary>
+/// <param name="idleMax">The idle timeout.</param>
+/// <param name="time">The clock.</param>
+/// <param name="start">Starts the thread, which calls <see cref="End"/> once <see cref="IsOver"/> is true.</param>
+internal sealed class ConnectionDemand(TimeSpan idleMax, TimeProvider time, Action start)
+{
+    private readonly Lock _lock = new();
+    private volatile bool _isStanding = true;
+    private volatile bool _isNoted;
+    private volatile bool _isRunning;
+    private bool _hasBegun;
+    private long _neededAt;
+
+    /// <summary>Whether the connection is no longer needed. Polled by the thread.</summary>
+    public bool IsOver
+    {
+        get
+        {
+            if (_isStanding || _isNoted)
+                (_isNoted, _neededAt) = (false, time.GetTimestamp());
+            return time.GetElapsedTime(_neededAt) >= idleMax;
+        }
+    }
+
+    /// <summary>Allows connections to be opened. May be called repeatedly.</summary>
+    /// <param name="isStanding">Whether the connection stays open while idle.</param>
+    public void Begin(bool isStanding)
+    {
+        lock (_lock)
+            (_hasBegun, _isStanding) = (true, isStanding);
+        StartIfNeeded();
+    }
+
+    /// <summary>Records that there is something to send. Thread-safe.</summary>
+    public void Note()
+    {
+        _isNoted = true;
+        // End writes the other flag and then reads this one. Without a full fence, each could miss the other's write.
+        Interlocked.MemoryBarrier();
+        if (!_isRunning)
+            StartIfNeeded();
+    }
+
+    /// <summary>Called when the thread exits.</summary>
+    public void End()
+    {
+        _isRunning = false;
+        StartIfNeeded();
+    }
+
+    private void StartIfNeeded()
+    {
+        lock (_lock)
+        {
+            if (!_hasBegun || _isRunning || !(_isStanding || _isNoted))
+                return;
+            (_isRunning, _neededAt) = (true, time.GetTimestamp());
+        }
+        start();
+    }
+}

@@ -1,0 +1,32 @@
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Transport;
+using RaftKv.Raft;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>A group that runs on this host, as seen by the host and by requests from other members. Thread-safe.</summary>
+internal interface IHostedGroup : IObservedGroup
+{
+    /// <summary>The state machine's revision, or null if it has no revisions.</summary>
+    long? Revision { get; }
+
+    /// <summary>Completes when the state machine has applied everything that was known to be committed at startup.</summary>
+    Task Recovered { get; }
+
+    /// <summary>Publishes the group's status.</summary>
+    StatusPublisher Publisher { get; }
+
+    /// <summary>Receives datagrams from the layer above the node on other members. Null if there is no handler.</summary>
+    Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; }
+
+    /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
+    void MakeRoom();
+
+    /// <summary>Submits a membership change to the local driver, and completes when it is committed.</summary>
+    /// <exception cref="RaftKvException">The change failed or its outcome is unknown. Also thrown if this member is not the leader.</exception>
+    Task ChangeAsync(MembershipChange change);
+
+    /// <summary>Opens a snapshot for another member. Returns null if no suitable one is available.</summary>
+    /// <param name="atLeast">The position that the snapshot must include.</param>
+    Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast);
+}

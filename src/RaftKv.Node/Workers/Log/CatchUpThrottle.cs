@@ -1,0 +1,61 @@
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Throttles a leader's log reads for lagging members, so that live writes keep most of the CPU and the disk. The rate has a configured minimum, and
+/// is always several times the write rate, so that a lagging member does catch up.
+/// </summary>
+internal sealed class CatchUpThrottle(long bytesPerSecondMin, TimeProvider time)
+{
+    /// <summary>The allowed read rate, as a multiple of the live write rate.</summary>
+    public const int LiveFactor = 8;
+
+    private static readonly TimeSpan Window = TimeSpan.FromSeconds(0.5);
+
+    private readonly Lock _lock = new();
+    private long _windowStart = time.GetTimestamp();
+    private long _written;
+    private double _writtenPerSecond;
+
+    // The timestamp at which all bytes granted so far are within the rate.
+    private long _freeAt = time.GetTimestamp();
+
+    /// <summary>Records bytes that the log has written for any group.</summary>
+    public void Wrote(long bytes)
+    {
+        lock (_lock)
+            _written += bytes;
+    }
+
+    /// <summary>Accounts for bytes that were read, and returns how long to delay sending them.</summary>
+    public TimeSpan Pay(long bytes)
+    {
+        if (bytesPerSecondMin == 0)
+            return TimeSpan.Zero;
+        lock (_lock)
+        {
+            long now = time.GetTimestamp();
+            Measure(now);
+            double rate = Math.Max(bytesPerSecondMin, LiveFactor * _writtenPerSecond);
+            _freeAt = Math.Max(_freeAt, now) + (long)(bytes / rate * time.TimestampFrequency);
+            return time.GetElapsedTime(now, _freeAt);
+        }
+    }
+
+    /// <summary>Waits for the delay that <see cref="Pay"/> returns.</summary>
+    public ValueTask PayAsync(long bytes)
+    {
+        TimeSpan wait = Pay(bytes);
+        return wait > TimeSpan.Zero ? Pause.ForAsync(wait, time, CancellationToken.None) : ValueTask.CompletedTask;
+    }
+
+    private void Measure(long now)
+    {
+        TimeSpan passed = time.GetElapsedTime(_windowStart, now);
+        if (passed < Window)
+            return;
+        _writtenPerSecond = _written / passed.TotalSeconds;
+        (_written, _windowStart) = (0, now);
+    }
+}
