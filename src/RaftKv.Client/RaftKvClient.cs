@@ -45,7 +45,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly RemoteExpiringWrites _expiring;
     private readonly RemoteWatchHub _watches;
     private readonly CacheDeclarer _caches;
-    private readonly PresentRevision _present;
+    private readonly WatchStartRevision _present;
     private int _isClosed;
 
     /// <summary>Creates a client. It connects on the first request.</summary>
@@ -72,7 +72,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _caches = new CacheDeclarer(_calls, time, log);
         _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, time, _stopping.Token);
         _watches = new RemoteWatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
-        _present = new PresentRevision(async range =>
+        _present = new WatchStartRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
         _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime));
@@ -103,7 +103,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         await _caches.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
         PutResponse done = (await _expiring.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
-        return Answers.Put(done, done.Header.Revision);
+        return ResultMapper.Put(done, done.Header.Revision);
     }
 
     /// <inheritdoc/>
@@ -123,14 +123,14 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         if (SharedReads.MayShare(request))
         {
             RangeResponse one = await _reads.ReadAsync(request, cancellationToken).ConfigureAwait(false);
-            return Answers.Range(one, one.Header.Revision);
+            return ResultMapper.Range(one, one.Header.Revision);
         }
         try
         {
             RangeResponse found = await _calls.RunAsync(
                 request.Serializable ? CallKind.LocalRead : CallKind.Read,
                 attempt => attempt.At.Keys.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return Answers.Range(found, found.Header.Revision);
+            return ResultMapper.Range(found, found.Header.Revision);
         }
         catch (RpcException refused)
         {
@@ -184,7 +184,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
         DeleteRangeResponse done =
             (await _writer.WriteAsync(new SessionWrite { DeleteRange = request }, cancellationToken).ConfigureAwait(false)).DeleteRange;
-        return Answers.Delete(done, done.Header.Revision);
+        return ResultMapper.Delete(done, done.Header.Revision);
     }
 
     /// <inheritdoc/>
@@ -207,7 +207,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
                 : (await _expiring.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
                 done.Responses.Clear();
-            return Answers.Transact(done);
+            return ResultMapper.Transact(done);
         }
         catch (RaftKvException lost) when (lost is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
             && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AreCertain(Operation.Nested(transaction)))

@@ -8,7 +8,7 @@ using RaftKv.WebConsole.Answers;
 namespace RaftKv.WebConsole;
 
 /// <summary>Authorizes the console's requests, and turns failures into error responses.</summary>
-internal sealed class ConsoleGate(WebConsoleOptions options, Secrets secrets)
+internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets)
 {
     /// <summary>
     /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.

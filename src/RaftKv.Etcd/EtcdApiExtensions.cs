@@ -150,7 +150,7 @@ public static class EtcdApiExtensions
         {
             listen.Protocols = HttpProtocols.Http2;
             listen.Use(next => connection => HoldAsync(services.GetRequiredService<MemberPublication>(), connection, next));
-            listen.Use(HostRepairPipe.Use).Use(lift);
+            listen.Use(AuthorityRepairPipe.Use).Use(lift);
         });
     }
 
@@ -181,7 +181,7 @@ public static class EtcdApiExtensions
                 OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
             });
             listen.Use(CertificateRefusal.Use);
-            listen.Use(HostRepairPipe.Use).Use(lift);
+            listen.Use(AuthorityRepairPipe.Use).Use(lift);
         });
     }
 

@@ -74,7 +74,7 @@ public sealed class EtcdDirectory : IDisposable
         BoltFile opened = BoltFile.Open(database);
         try
         {
-            return Read(opened, files, LogPlace.Choose(opened, member, logDirectory));
+            return Read(opened, files, WalLocator.Choose(opened, member, logDirectory));
         }
         catch (Exception e)
         {

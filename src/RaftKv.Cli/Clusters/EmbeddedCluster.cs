@@ -111,7 +111,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
                 return _chosen = answers[^1];
         }
         await AskOthersAsync(answers, cancellationToken).ConfigureAwait(false);
-        return _chosen = Best(answers) ?? throw Unanswered.Reason(answers.Select(answer => answer.Failure!));
+        return _chosen = Best(answers) ?? throw MemberFailures.Reason(answers.Select(answer => answer.Failure!));
     }
 
     private async Task<List<Answer>> AskAllAsync(CancellationToken cancellationToken)

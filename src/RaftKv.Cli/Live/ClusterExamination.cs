@@ -18,7 +18,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
     {
         IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
         if (members.All(member => member.Failure is not null))
-            throw Unanswered.Reason(members.Select(member => member.Failure!));
+            throw MemberFailures.Reason(members.Select(member => member.Failure!));
         MemberView[] reached = [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.Leads, member.Term))];
         ClusterFacts? earlier = null;
         string[] hashed = [];
@@ -60,7 +60,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
                 failures.Add(failure);
             }
         }
-        return all ?? throw Unanswered.Reason(failures);
+        return all ?? throw MemberFailures.Reason(failures);
     }
 
     private static ClusterFacts Parse(MemberView member, string json)

@@ -31,7 +31,7 @@ internal static class KeyCommands
             ReadOnlyMemory<byte> value = found?.Value ?? throw new IOException($"There is no key '{TerminalText.Escape(name)}'.");
             if (parsed.GetValue(file) is { } path)
             {
-                await WholeFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
+                await AtomicFile.WriteAsync(path, part => part.WriteAsync(value, cancellationToken).AsTask()).ConfigureAwait(false);
                 output.Report(format, KeyText.Describe(found, hasValue: false), $"Wrote {value.Length} bytes to {path}");
             }
             else if (format == "json")

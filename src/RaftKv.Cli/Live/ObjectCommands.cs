@@ -110,7 +110,7 @@ internal static class ObjectCommands
         IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
         MemberView[] reached = [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.Leads)];
         if (reached.Length == 0)
-            throw Unanswered.Reason(members.Select(static member => member.Failure!));
+            throw MemberFailures.Reason(members.Select(static member => member.Failure!));
         return (reached, ClusterFacts.Parse(await cluster.GetFactsAsync(reached[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 

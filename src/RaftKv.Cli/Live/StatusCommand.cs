@@ -27,7 +27,7 @@ internal static class StatusCommand
                 ? await WaitAsync(cluster, parsed.GetValue(voters), parsed.GetValue(seconds), output, cancellationToken).ConfigureAwait(false)
                 : (await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false), null);
             if (members.All(member => member.Failure is not null))
-                throw Unanswered.Reason(members.Select(member => member.Failure!));
+                throw MemberFailures.Reason(members.Select(member => member.Failure!));
             MemberView best = members.Where(member => member.Failure is null)
                 .MaxBy(member => (member.Leader is not null, member.Term, member.Leads))!;
             Write(output, format, best, members);

@@ -56,7 +56,7 @@ internal static class SnapshotCommands
                 ?? throw new SettingsException($"{UrlText.Redact(place)} names no file; end its path with a name, such as a.db");
             return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
         }
-        await WholeFile.WriteAsync(place, fill).ConfigureAwait(false);
+        await AtomicFile.WriteAsync(place, fill).ConfigureAwait(false);
         return (place, new FileInfo(place).Length);
     }
 

@@ -34,7 +34,7 @@ internal static class Failures
         string text = failed.Status.Detail;
         if (Requests.TryGetValue(text, out RequestError error))
             return new InvalidRequestException(error, text);
-        if (failed.StatusCode == StatusCode.ResourceExhausted && text.StartsWith(SizeRefusals.OfEtcd, StringComparison.Ordinal))
+        if (failed.StatusCode == StatusCode.ResourceExhausted && text.StartsWith(SizeErrorHandler.OfEtcd, StringComparison.Ordinal))
             return new InvalidRequestException(RequestError.RequestTooLarge, text);
         return failed.StatusCode == StatusCode.InvalidArgument && text.Contains("(KeyBytesMax)", StringComparison.Ordinal)
             ? new InvalidRequestException(RequestError.KeyTooLong, text)
@@ -66,7 +66,7 @@ internal static class Failures
     }
 
     // Whether the response exceeded the client's receive limit or the server's send limit.
-    private static bool IsAboutAnswer(string text) => text is SizeRefusals.OfDotNet or "Sending message exceeds the maximum configured message size."
+    private static bool IsAboutAnswer(string text) => text is SizeErrorHandler.OfDotNet or "Sending message exceeds the maximum configured message size."
         || text.Contains("trying to send message larger than max", StringComparison.Ordinal);
 
     // If connecting failed, the request was never sent. The only timeout below gRPC is the connect timeout.

@@ -33,7 +33,7 @@ internal sealed class HttpChannel : IChannel
             PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
             UseProxy = false,
         };
-        _http = new HttpClient(new SizeRefusals(handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        _http = new HttpClient(new SizeErrorHandler(handler)) { Timeout = Timeout.InfiniteTimeSpan };
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             // Given a handler instead, the channel would manage connections itself, and back off for up to two minutes after a failure.

@@ -71,7 +71,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
         foreach (Event change in response.Events)
         {
             if (change.Kv.ModRevision >= Next)
-                _part.Add(Answers.Event(change));
+                _part.Add(ResultMapper.Event(change));
         }
         if (_part.Count > 0)
             DeliverWhole(isLastWhole: !response.Fragment);

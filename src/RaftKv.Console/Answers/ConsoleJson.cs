@@ -14,9 +14,9 @@ namespace RaftKv.WebConsole.Answers;
 [JsonSerializable(typeof(ObjectsAnswer))]
 [JsonSerializable(typeof(JobsAnswer))]
 [JsonSerializable(typeof(QueuesAnswer))]
-[JsonSerializable(typeof(DeadLetterOrder))]
+[JsonSerializable(typeof(DeadLetterParameters))]
 [JsonSerializable(typeof(ErrorAnswer))]
 [JsonSerializable(typeof(DoneAnswer))]
 [JsonSerializable(typeof(KeyChange))]
-[JsonSerializable(typeof(OperatorOrder))]
+[JsonSerializable(typeof(OperatorParameters))]
 internal sealed partial class ConsoleJson : JsonSerializerContext;

@@ -8,7 +8,7 @@ internal sealed class ErrorAnswer
     /// <summary>Whether the request may have been applied despite the error.</summary>
     public bool MayHaveHappened { get; init; }
 
-    /// <summary>Whether the operator can override the refusal with <see cref="OperatorOrder.Force"/>.</summary>
+    /// <summary>Whether the operator can override the refusal with <see cref="OperatorParameters.Force"/>.</summary>
     public bool MayBeForced { get; init; }
 }
 

@@ -24,15 +24,15 @@ internal sealed class LeaseAnswer
 }
 
 /// <summary>The holders and waiters of one lock, election or semaphore.</summary>
-internal sealed class LineAnswer
+internal sealed class WaitQueueAnswer
 {
     public required BytesAnswer Name { get; init; }
 
-    public required IReadOnlyList<PlaceAnswer> Places { get; init; }
+    public required IReadOnlyList<ContenderAnswer> Places { get; init; }
 }
 
 /// <summary>A holder or a waiter, with the value that it wrote.</summary>
-internal sealed record PlaceAnswer(BytesAnswer Key, BytesAnswer Value, string Lease, long FencingToken, bool Holds, InstanceAnswer? Instance);
+internal sealed record ContenderAnswer(BytesAnswer Key, BytesAnswer Value, string Lease, long FencingToken, bool Holds, InstanceAnswer? Instance);
 
 /// <summary>A process of the application.</summary>
 internal sealed record InstanceAnswer(string Member, string Host, int Process);
@@ -45,5 +45,5 @@ internal sealed class LeasesAnswer
 
     public required IReadOnlyList<LeaseAnswer> Leases { get; init; }
 
-    public required IReadOnlyList<LineAnswer> Lines { get; init; }
+    public required IReadOnlyList<WaitQueueAnswer> Lines { get; init; }
 }

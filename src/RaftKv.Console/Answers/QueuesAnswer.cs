@@ -16,4 +16,4 @@ internal sealed record QueueAnswer(string Name, long Depth, long Ready, double? 
 internal sealed record DeadLetterAnswer(string Id, BytesAnswer Value, int Attempts, string? Reason);
 
 /// <summary>The dead letter to requeue or delete.</summary>
-internal sealed record DeadLetterOrder(string? Queue, string? Id);
+internal sealed record DeadLetterParameters(string? Queue, string? Id);

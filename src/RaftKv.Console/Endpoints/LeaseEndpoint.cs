@@ -68,11 +68,11 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
         return key.EndsWith(end) ? key.Length - end.Length : 0;
     }
 
-    private static List<LineAnswer> Lines(List<KeyValue> places, ILookup<long, InstanceAnswer> instances) =>
+    private static List<WaitQueueAnswer> Lines(List<KeyValue> places, ILookup<long, InstanceAnswer> instances) =>
     [
         .. places.GroupBy(static place => Convert.ToHexString(place.Key.Span[..NameLength(place.Key.Span, place.Lease)]))
             .OrderBy(static line => line.Key, StringComparer.Ordinal)
-            .Select(line => new LineAnswer
+            .Select(line => new WaitQueueAnswer
             {
                 Name = BytesAnswer.OfKey(Convert.FromHexString(line.Key)),
                 Places = Places([.. line.OrderBy(static place => place.CreateRevision)], instances),
@@ -80,12 +80,12 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
     ];
 
     // The first contender is a holder. If it is shared, so are the shared contenders that directly follow it.
-    private static List<PlaceAnswer> Places(List<KeyValue> line, ILookup<long, InstanceAnswer> instances)
+    private static List<ContenderAnswer> Places(List<KeyValue> line, ILookup<long, InstanceAnswer> instances)
     {
         int sharing = line.TakeWhile(static place => place.Value.Span.SequenceEqual(Shared)).Count();
         return
         [
-            .. line.Select((place, at) => new PlaceAnswer(
+            .. line.Select((place, at) => new ContenderAnswer(
                 BytesAnswer.OfKey(place.Key.Span), BytesAnswer.OfValue(place.Value.Span, PreviewBytes), LeaseAnswer.IdOf(place.Lease),
                 place.CreateRevision, at < Math.Max(1, sharing), instances[place.Lease].FirstOrDefault())),
         ];

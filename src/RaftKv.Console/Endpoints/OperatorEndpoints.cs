@@ -21,7 +21,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
 
     private async Task TransferAsync(HttpContext context)
     {
-        NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false));
+        NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false));
         if (store.Status.Health?.Absent.Contains(member) == true)
             throw new BadHttpRequestException($"Member {member} is unreachable, so it cannot become the leader.", StatusCodes.Status409Conflict);
         await store.Operations.MoveLeaderAsync(member.Value, context.RequestAborted).ConfigureAwait(false);
@@ -30,7 +30,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
 
     private async Task RemoveAsync(HttpContext context)
     {
-        OperatorOrder order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false);
+        OperatorParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
         NodeId member = MemberOf(order);
         string name = store.Diagnostics.NameOf(member);
         MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = order.Force };
@@ -49,7 +49,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
 
     private async Task CompactAsync(HttpContext context)
     {
-        OperatorOrder order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorOrder).ConfigureAwait(false);
+        OperatorParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
         await store.CompactAsync(order.Revision, context.RequestAborted).ConfigureAwait(false);
         await DoneAsync(context, $"History is kept from revision {order.Revision} on.").ConfigureAwait(false);
     }
@@ -77,7 +77,7 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
         }
     }
 
-    private NodeId MemberOf(OperatorOrder order)
+    private NodeId MemberOf(OperatorParameters order)
     {
         NodeId member = new(order.Member);
         return store.Members.List().Any(known => known.NodeId == member)

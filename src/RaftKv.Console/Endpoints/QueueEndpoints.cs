@@ -49,7 +49,7 @@ internal sealed class QueueEndpoints(KeyValueStore store, ConsoleGate gate)
 
     private async Task ChangeAsync(HttpContext context, Func<string, string, CancellationToken, ValueTask<bool>> change, string done)
     {
-        DeadLetterOrder order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.DeadLetterOrder).ConfigureAwait(false);
+        DeadLetterParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.DeadLetterParameters).ConfigureAwait(false);
         string name = await RequireAccessAsync(context, order.Queue).ConfigureAwait(false);
         if (!await change(name, order.Id ?? "", context.RequestAborted).ConfigureAwait(false))
             throw new BadHttpRequestException($"The queue '{name}' has no such dead letter. Reload the list.", StatusCodes.Status404NotFound);

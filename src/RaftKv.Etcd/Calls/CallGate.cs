@@ -39,16 +39,16 @@ internal sealed class CallGate(
     {
         // This is the hot path, so it duplicates StreamAsync instead of calling it.
         RequestAdmission.Received(context);
-        using CallMeasure measure = metrics.Calls.Begin(context);
+        using CallRecorder measure = metrics.Calls.Begin(context);
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
             measure.Received(request);
             long start = time.GetTimestamp();
-            if (Freshness.IsNeeded(request, rules.AreOn))
+            if (ReadBarrierPolicy.IsNeeded(request, rules.AreOn))
             {
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-                Freshness.Reached(context, request);
+                ReadBarrierPolicy.Reached(context, request);
             }
             await rules.CheckAsync(context, request).ConfigureAwait(false);
             RequireRoom(request);
@@ -94,10 +94,10 @@ internal sealed class CallGate(
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
     public static bool NeedsLeader(ServerCallContext context) => context.Header("hasleader") == "true";
 
-    private async Task StreamAsync(ServerCallContext context, Func<CallMeasure, Task> call)
+    private async Task StreamAsync(ServerCallContext context, Func<CallRecorder, Task> call)
     {
         RequestAdmission.Received(context);
-        using CallMeasure measure = metrics.Calls.Begin(context);
+        using CallRecorder measure = metrics.Calls.Begin(context);
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
@@ -129,7 +129,7 @@ internal sealed class CallGate(
             throw new RaftKvException("The request would exceed the quota.", WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
     }
 
-    private async ValueTask<RpcException> FailAsync(Exception met, ServerCallContext context, CallMeasure measure)
+    private async ValueTask<RpcException> FailAsync(Exception met, ServerCallContext context, CallRecorder measure)
     {
         // The alarm blocks all members until it is disarmed. It is for the quota, not for one member's disk, which recovers automatically.
         if (met is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })

@@ -4,7 +4,7 @@ using RaftKv.Etcd.Telemetry;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Counts the messages that a client sends on a stream.</summary>
-internal sealed class CountedReader<T>(IAsyncStreamReader<T> stream, CallMeasure measure) : IAsyncStreamReader<T>
+internal sealed class CountedReader<T>(IAsyncStreamReader<T> stream, CallRecorder measure) : IAsyncStreamReader<T>
 {
     public T Current => stream.Current;
 

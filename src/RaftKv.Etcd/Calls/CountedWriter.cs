@@ -4,7 +4,7 @@ using RaftKv.Etcd.Telemetry;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>Counts the messages that are sent on a stream.</summary>
-internal sealed class CountedWriter<T>(IServerStreamWriter<T> stream, CallMeasure measure) : IServerStreamWriter<T>
+internal sealed class CountedWriter<T>(IServerStreamWriter<T> stream, CallRecorder measure) : IServerStreamWriter<T>
 {
     public WriteOptions? WriteOptions
     {

@@ -33,7 +33,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
     {
         if (!path.StartsWith(CallGate.Keys, StringComparison.Ordinal))
             return;
-        Allowance memory = admission.AllowanceOf(path);
+        NonBlockingBudget memory = admission.AllowanceOf(path);
         _calls.Add(path, (http, body, deadline) =>
         {
             long cost = admission.CostOf(body.Length - PrefixBytes);
@@ -129,7 +129,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
 
     private async Task RunAsync<TRequest, TResponse>(
         HttpContext http, string path, TRequest request, Func<TRequest, ServerCallContext, Task<TResponse>> call, CallDeadline deadline,
-        (Allowance From, long Bytes) held)
+        (NonBlockingBudget From, long Bytes) held)
         where TRequest : class
         where TResponse : IMessage
     {

@@ -19,18 +19,18 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
 
     private static readonly TimeSpan IdleTime = TimeSpan.FromHours(2);
 
-    private Lifted? _before;
+    private LimitValues? _before;
     private bool _isAlone;
 
     /// <summary>Records the limits that apply when the first API port is added.</summary>
-    public void Remember(KestrelServerLimits limits) => _before ??= Lifted.Of(limits);
+    public void Remember(KestrelServerLimits limits) => _before ??= LimitValues.Of(limits);
 
     /// <summary>
     /// Lifts the server-wide limits, for a server that has only API ports. A limit that was changed after the first port was added is kept.
     /// </summary>
     public void LiftForServer(KestrelServerLimits limits)
     {
-        (Lifted before, Lifted now) = (_before!, Lifted.Of(limits));
+        (LimitValues before, LimitValues now) = (_before!, LimitValues.Of(limits));
         _isAlone = true;
         Lift(limits);
         if (now.Streams != before.Streams)
@@ -81,9 +81,9 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
         return copy;
     }
 
-    private sealed record Lifted(int Streams, TimeSpan Idle, long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate)
+    private sealed record LimitValues(int Streams, TimeSpan Idle, long? BodyBytes, MinDataRate? BodyRate, MinDataRate? ResponseRate)
     {
-        public static Lifted Of(KestrelServerLimits limits) => new(
+        public static LimitValues Of(KestrelServerLimits limits) => new(
             limits.Http2.MaxStreamsPerConnection, limits.KeepAliveTimeout, limits.MaxRequestBodySize, limits.MinRequestBodyDataRate,
             limits.MinResponseDataRate);
     }

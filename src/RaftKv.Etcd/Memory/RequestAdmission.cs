@@ -45,8 +45,8 @@ internal sealed class RequestAdmission
     private readonly TimeProvider _time;
     private readonly int _requestBytesMax;
     private readonly int _waitingMax;
-    private readonly Allowance _smallReads;
-    private readonly Allowance _smallWrites;
+    private readonly NonBlockingBudget _smallReads;
+    private readonly NonBlockingBudget _smallWrites;
 
     public RequestAdmission(KeyValueStore store, IOptions<EtcdApiOptions> options, TimeProvider time)
     {
@@ -56,7 +56,7 @@ internal sealed class RequestAdmission
         WindowBytes = (int)Math.Clamp(bytes / 512, WindowBytesMin, WindowBytesUsual);
         _waitingMax = (int)Math.Min(1024, bytes / WindowBytes);
         Pool = new MemoryPool(bytes, _waitingMax, time);
-        (_smallReads, _smallWrites) = (new Allowance(bytes / 2), new Allowance(bytes / 2));
+        (_smallReads, _smallWrites) = (new NonBlockingBudget(bytes / 2), new NonBlockingBudget(bytes / 2));
     }
 
     public MemoryPool Pool { get; }
@@ -89,13 +89,13 @@ internal sealed class RequestAdmission
         if (endpoint is RouteEndpointBuilder { RoutePattern.RawText: { } path, RequestDelegate: { } call }
             && (path.Contains("etcdserverpb.KV/", StringComparison.Ordinal) || path.EndsWith("raftkvpb.Writes/Write", StringComparison.Ordinal)))
         {
-            Allowance small = AllowanceOf(path);
+            NonBlockingBudget small = AllowanceOf(path);
             endpoint.RequestDelegate = http => ServeGrpcAsync(http, call, small);
         }
     }
 
     /// <summary>Returns the budget for a method's small requests.</summary>
-    public Allowance AllowanceOf(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
+    public NonBlockingBudget AllowanceOf(string path) => path.Contains("/Range", StringComparison.Ordinal) ? _smallReads : _smallWrites;
 
     /// <summary>Estimates the memory that a gRPC request of the given size needs.</summary>
     public long CostOf(long bytes) => CallBytes + (GrpcCopies * Math.Min(bytes, _requestBytesMax)) + (LeaderCopies * Math.Min(bytes, WindowBytesMin));
@@ -113,7 +113,7 @@ internal sealed class RequestAdmission
             ?? throw EtcdStatus.NoMemory.Error();
     }
 
-    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, Allowance small)
+    private async Task ServeGrpcAsync(HttpContext http, RequestDelegate call, NonBlockingBudget small)
     {
         Reservation? held = null;
         long cost;

@@ -12,7 +12,7 @@ namespace RaftKv.Etcd.Services;
 /// <summary>The Election service, which runs elections on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
 internal sealed class ElectionService(KeyValueStore store, ElectionKeys contenders, Headers headers, EndlessStreams streams) : Election.ElectionBase
 {
-    public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
+    public override Task<CampaignResponse> Campaign(CampaignRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         Contender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, request.Value.Memory, context.CancellationToken)
             .ConfigureAwait(false);
@@ -38,14 +38,14 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
         return new CampaignResponse { Header = headers.At(contender.Revision), Leader = key };
     });
 
-    public override Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
+    public override Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         LeaderKey leader = request.Leader ?? throw EtcdStatus.LeaderNotProvided.Error();
         long revision = await ProclaimAsync(leader, request.Value.Memory, context.CancellationToken).ConfigureAwait(false);
         return new ProclaimResponse { Header = headers.At(revision) };
     });
 
-    public override Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
+    public override Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         (KeyValue? leader, long revision) = await contenders.FindHolderAsync(request.Name.Memory, context.CancellationToken).ConfigureAwait(false);
         return leader is null
@@ -54,7 +54,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
     });
 
     public override Task Observe(LeaderRequest request, IServerStreamWriter<LeaderResponse> responseStream, ServerCallContext context) =>
-        streams.RunAsync(context, token => Codeless.RunAsync(async () =>
+        streams.RunAsync(context, token => UnknownCodeErrors.RunAsync(async () =>
         {
             long told = 0;
             while (true)
@@ -74,7 +74,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
             }
         }));
 
-    public override Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
+    public override Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         LeaderKey leader = request.Leader ?? throw EtcdStatus.LeaderNotProvided.Error();
         KeyRange key = KeyRange.Single(leader.Key.Memory);

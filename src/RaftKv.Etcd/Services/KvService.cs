@@ -87,7 +87,7 @@ internal sealed class KvService(
     {
         Transaction transaction = TransactionReader.Read(request);
         TransactionResult done = transaction.IsReadOnly
-            ? await memory.ReadAsync(context, transaction, Freshness.NeedsNoLeader(context, request)).ConfigureAwait(false)
+            ? await memory.ReadAsync(context, transaction, ReadBarrierPolicy.NeedsNoLeader(context, request)).ConfigureAwait(false)
             : context is WriteContext once ? await WriteOnceAsync<TransactionResult>(Operation.Nested(transaction), once).ConfigureAwait(false)
             : await store.TransactAsync(transaction, context.CancellationToken).ConfigureAwait(false);
         if (!transaction.IsReadOnly)

@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Services;
 /// <summary>The Lock service, which acquires locks on behalf of clients. As in etcd, its errors have the status code Unknown.</summary>
 internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, Headers headers) : Wire.Concurrency.Lock.LockBase
 {
-    public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
+    public override Task<LockResponse> Lock(LockRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         Contender contender = await contenders.EnterAsync(request.Name.Memory, request.Lease, default, context.CancellationToken)
             .ConfigureAwait(false);
@@ -31,7 +31,7 @@ internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, 
         return new LockResponse { Header = headers.At(held.Revision), Key = Conversions.Bytes(contender.Key) };
     });
 
-    public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => Codeless.RunAsync(async () =>
+    public override Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context) => UnknownCodeErrors.RunAsync(async () =>
     {
         DeleteResult deleted = await store.DeleteAsync(KeyRange.Single(request.Key.Memory), null, context.CancellationToken)
             .ConfigureAwait(false);

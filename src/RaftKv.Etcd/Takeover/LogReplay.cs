@@ -20,7 +20,7 @@ namespace RaftKv.Etcd.Takeover;
 /// </summary>
 internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan leaseTimeMin)
 {
-    private readonly RequestJudge _judge = new(load);
+    private readonly RejectionCheck _judge = new(load);
 
     /// <summary>Applies the next entry.</summary>
     /// <exception cref="EtcdFileException">The entry is unreadable, or it changes the v2 store and is not known to be committed.</exception>

@@ -17,8 +17,8 @@ internal sealed class ApiMetrics
     private static readonly double[] Seconds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
     private readonly ConcurrentDictionary<string, MethodMetrics> _methods = [];
-    private readonly ConcurrentDictionary<(string Type, string Version), Tally> _versions = [];
-    private readonly ConcurrentBag<Tally> _tallies = [];
+    private readonly ConcurrentDictionary<(string Type, string Version), HotCounter> _versions = [];
+    private readonly ConcurrentBag<HotCounter> _tallies = [];
     private readonly Counter _started;
     private readonly Counter _handled;
     private readonly Counter _received;
@@ -47,11 +47,11 @@ internal sealed class ApiMetrics
             : null;
     }
 
-    public Tally ReceivedBytes { get; }
+    public HotCounter ReceivedBytes { get; }
 
-    public Tally SentBytes { get; }
+    public HotCounter SentBytes { get; }
 
-    public Tally Slow { get; }
+    public HotCounter Slow { get; }
 
     /// <summary>Registers a method at startup, so that its counters begin at zero.</summary>
     /// <param name="path">The method's path.</param>
@@ -59,24 +59,24 @@ internal sealed class ApiMetrics
     public void Expect(string path, string type) => _methods[path] = Register(path, type);
 
     /// <summary>Records the start of a call. Dispose of the result to record its end.</summary>
-    public CallMeasure Begin(ServerCallContext context)
+    public CallRecorder Begin(ServerCallContext context)
     {
         MethodMetrics method = _methods[context.Method];
         method.Started.Add();
         Client(method.Type, context.Header("client-api-version") ?? UnknownVersion).Add();
-        return new CallMeasure(method, _operations, context is GatewayContext ? (ReceivedBytes, SentBytes) : default, CallTraces.Begin(context));
+        return new CallRecorder(method, _operations, context is GatewayContext ? (ReceivedBytes, SentBytes) : default, CallTraces.Begin(context));
     }
 
     /// <summary>Brings the metrics up to date.</summary>
     public void Tell()
     {
-        foreach (Tally tally in _tallies)
+        foreach (HotCounter tally in _tallies)
             tally.Tell();
     }
 
     // Clients control this header, so the number of distinct label values is capped.
-    private Tally Client(string type, string version) =>
-        _versions.TryGetValue((type, version), out Tally? known) ? known : _versions.GetOrAdd(
+    private HotCounter Client(string type, string version) =>
+        _versions.TryGetValue((type, version), out HotCounter? known) ? known : _versions.GetOrAdd(
             (type, _versions.Count < VersionsMax ? version : UnknownVersion),
             key => Add(_requests.WithLabels(key.Version, key.Type == "unary" ? key.Type : "stream")));
 
@@ -95,9 +95,9 @@ internal sealed class ApiMetrics
             code => Add(_handled.WithLabels(code == StatusCode.Cancelled ? "Canceled" : code.ToString(), method, service, type)));
     }
 
-    private Tally Add(ICounter metric)
+    private HotCounter Add(ICounter metric)
     {
-        Tally tally = new(metric);
+        HotCounter tally = new(metric);
         _tallies.Add(tally);
         return tally;
     }

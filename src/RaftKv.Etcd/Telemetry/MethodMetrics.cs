@@ -5,7 +5,7 @@ namespace RaftKv.Etcd.Telemetry;
 /// <summary>The metrics of one gRPC method.</summary>
 internal sealed class MethodMetrics
 {
-    private readonly Tally[] _handled;
+    private readonly HotCounter[] _handled;
 
     /// <param name="type">The <c>grpc_type</c> label.</param>
     /// <param name="started">Counts calls that began.</param>
@@ -14,7 +14,7 @@ internal sealed class MethodMetrics
     /// <param name="ended">Receives each call's status code and duration in seconds. Null if no metric needs them.</param>
     /// <param name="handled">Creates the counter of completed calls for a status code.</param>
     public MethodMetrics(
-        string type, Tally started, Tally received, Tally sent, Action<StatusCode, double>? ended, Func<StatusCode, Tally> handled)
+        string type, HotCounter started, HotCounter received, HotCounter sent, Action<StatusCode, double>? ended, Func<StatusCode, HotCounter> handled)
     {
         (Type, Started, Received, Sent, Ended) = (type, started, received, sent, ended);
         _handled = [.. Enum.GetValues<StatusCode>().Order().Select(handled)];
@@ -22,13 +22,13 @@ internal sealed class MethodMetrics
 
     public string Type { get; }
 
-    public Tally Started { get; }
+    public HotCounter Started { get; }
 
-    public Tally Received { get; }
+    public HotCounter Received { get; }
 
-    public Tally Sent { get; }
+    public HotCounter Sent { get; }
 
     public Action<StatusCode, double>? Ended { get; }
 
-    public Tally Handled(StatusCode code) => _handled[(int)code < _handled.Length ? (int)code : (int)StatusCode.Unknown];
+    public HotCounter Handled(StatusCode code) => _handled[(int)code < _handled.Length ? (int)code : (int)StatusCode.Unknown];
 }

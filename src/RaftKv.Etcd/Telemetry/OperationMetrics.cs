@@ -9,17 +9,17 @@ namespace RaftKv.Etcd.Telemetry;
 /// counts a write on every member that applies it.
 /// </summary>
 /// <param name="families">Creates the metrics.</param>
-/// <param name="tally">Wraps a metric in a <see cref="Tally"/>.</param>
-internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, Tally> tally)
+/// <param name="tally">Wraps a metric in a <see cref="HotCounter"/>.</param>
+internal sealed class OperationMetrics(MetricFactory families, Func<ICounter, HotCounter> tally)
 {
-    private readonly Tally _puts = tally(families.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
-    private readonly Tally _ranges = tally(families.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
-    private readonly Tally _rangesAgain = tally(families.CreateCounter("etcd_debugging_mvcc_range_total",
+    private readonly HotCounter _puts = tally(families.CreateCounter("etcd_mvcc_put_total", "Puts, also within transactions."));
+    private readonly HotCounter _ranges = tally(families.CreateCounter("etcd_mvcc_range_total", "Ranges, also within transactions."));
+    private readonly HotCounter _rangesAgain = tally(families.CreateCounter("etcd_debugging_mvcc_range_total",
         "Ranges, also within transactions (older metric name)."));
-    private readonly Tally _deletes = tally(families.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
-    private readonly Tally _transactions = tally(families.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
-    private readonly Tally _events = tally(families.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
-    private readonly Tally _renewals = tally(families.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
+    private readonly HotCounter _deletes = tally(families.CreateCounter("etcd_mvcc_delete_total", "Deletions of a range, also within transactions."));
+    private readonly HotCounter _transactions = tally(families.CreateCounter("etcd_mvcc_txn_total", "Transactions."));
+    private readonly HotCounter _events = tally(families.CreateCounter("etcd_debugging_mvcc_events_total", "Changes that were sent to watches."));
+    private readonly HotCounter _renewals = tally(families.CreateCounter("etcd_debugging_lease_renewed_total", "Renewals of leases."));
     private readonly Gauge _putBytes = families.CreateGauge("etcd_debugging_mvcc_total_put_size_in_bytes", "Bytes of keys and values that were put.");
     private readonly Counter _promoted = families.CreateCounter("etcd_server_learner_promote_successes", "Learners that were promoted.");
     private readonly Counter _notPromoted = families.CreateCounter("etcd_server_learner_promote_failures", "Refused promotions.", "Reason");

@@ -56,7 +56,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
                 access.RequireRoot(context);
                 break;
         }
-        foreach (long lease in KeyRights.LeasesOf(request))
+        foreach (long lease in RequestedKeys.LeasesOf(request))
             await CheckLeaseAsync(context, lease, Kind.Write).ConfigureAwait(false);
     }
 
@@ -74,7 +74,7 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
 
     private void CheckKeys(ServerCallContext context, object request)
     {
-        foreach ((Kind right, ByteString key, ByteString rangeEnd) in KeyRights.Of(request))
+        foreach ((Kind right, ByteString key, ByteString rangeEnd) in RequestedKeys.Of(request))
             access.Require(context, right, key, rangeEnd);
     }
 

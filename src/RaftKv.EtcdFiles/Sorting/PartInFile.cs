@@ -7,7 +7,7 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="heads">Reads the heads.</param>
 /// <param name="records">Reads the records. Null in the measuring pass.</param>
 /// <param name="count">The number of versions.</param>
-internal sealed class PartInFile(StretchReader heads, StretchReader? records, int count) : SortedPart
+internal sealed class PartInFile(SpillRangeReader heads, SpillRangeReader? records, int count) : SortedPart
 {
     private int _left = count;
     private bool _isRead = true;

@@ -114,8 +114,8 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
             new PartInMemory(_filling),
             .. _inMemory.Select(part => new PartInMemory(part)),
             .. _inFile.Select(part => new PartInFile(
-                new StretchReader(_file, part.Heads, part.Records, Math.Min(ahead / 4, HeadsAheadBytesMax)),
-                isMeasuring ? null : new StretchReader(_file, part.Records, part.End, ahead),
+                new SpillRangeReader(_file, part.Heads, part.Records, Math.Min(ahead / 4, HeadsAheadBytesMax)),
+                isMeasuring ? null : new SpillRangeReader(_file, part.Records, part.End, ahead),
                 part.Count)),
         ];
         return new PriorityQueue<SortedPart, VersionHead>(parts.Where(part => part.MoveNext()).Select(part => (part, part.Head)));

@@ -5,7 +5,7 @@ namespace RaftKv.EtcdFiles.Sorting;
 /// <param name="from">The start offset.</param>
 /// <param name="to">The end offset.</param>
 /// <param name="bufferBytes">How much to read at a time.</param>
-internal sealed class StretchReader(SpillFile file, long from, long to, int bufferBytes)
+internal sealed class SpillRangeReader(SpillFile file, long from, long to, int bufferBytes)
 {
     private readonly byte[] _buffer = new byte[Math.Min(bufferBytes, to - from)];
     private int _start;

@@ -3,7 +3,7 @@ using Prometheus;
 namespace RaftKv.Etcd.Telemetry;
 
 /// <summary>A cheap counter for hot paths. Its value is copied to the Prometheus metric at scrape time.</summary>
-internal sealed class Tally(ICounter metric)
+internal sealed class HotCounter(ICounter metric)
 {
     // Each stripe has its own cache line, to avoid contention between processors.
     private const int CountersPerLine = 8;

@@ -1,7 +1,7 @@
 namespace RaftKv.Cli.Tools;
 
 /// <summary>Writes a large file atomically.</summary>
-internal static class WholeFile
+internal static class AtomicFile
 {
     /// <summary>Writes the file durably. A failure leaves any existing file unchanged, and leaves no partial file.</summary>
     public static async Task WriteAsync(string path, Func<FileStream, Task> fill)

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Calls;
 /// Decides which requests need a read barrier first. Users and members are looked up in local state, but a client may just have changed them through
 /// another member. The barrier waits until this member has applied every acknowledged write.
 /// </summary>
-internal static class Freshness
+internal static class ReadBarrierPolicy
 {
     private static readonly object IsReached = new();
 

@@ -7,7 +7,7 @@ using RaftKv.Watch;
 namespace RaftKv.Client.Messages;
 
 /// <summary>Converts etcd's responses to the store's types. Message bytes are never modified, so they are shared instead of copied.</summary>
-internal static class Answers
+internal static class ResultMapper
 {
     public static KeyValue Pair(Etcd.Wire.KeyValue pair) => new()
     {

@@ -9,7 +9,7 @@ namespace RaftKv.EtcdFiles;
 /// A restore replaces <c>member</c> but leaves <c>--wal-dir</c> unchanged. The IDs are derived from the flags and the indexes restart at 1, so the
 /// old log appears to match the restored database. Replaying it would bring back writes from before the restore.
 /// </remarks>
-internal static class LogPlace
+internal static class WalLocator
 {
     /// <exception cref="EtcdFileException">The log in <paramref name="named"/> may belong to an earlier database.</exception>
     public static string Choose(BoltFile database, string member, string? named)

@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Takeover;
 /// <summary>
 /// Determines whether etcd rejected a logged request when it applied it, because an alarm was active or the user lacked a permission.
 /// </summary>
-internal sealed class RequestJudge(StoreLoad load)
+internal sealed class RejectionCheck(StoreLoad load)
 {
     public bool Refuses(InternalRaftRequest request) => IsAlarmed(request) || IsForbidden(request);
 
@@ -39,7 +39,7 @@ internal sealed class RequestJudge(StoreLoad load)
             return user is null || !user.Roles.Contains(AuthStore.Root);
         (Kind Right, ByteString Key, ByteString RangeEnd)[] rights =
         [
-            .. KeyRights.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),
+            .. RequestedKeys.Of((object?)request.Put ?? (object?)request.DeleteRange ?? (object?)request.Txn ?? request),
             .. Leased(request.LeaseRevoke?.ID ?? request.Put?.Lease ?? 0),
         ];
         // etcd rejects a request that was authorized at an older auth revision.

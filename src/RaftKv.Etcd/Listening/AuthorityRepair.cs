@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Listening;
 /// Repairs the <c>:authority</c> header of etcd 3.4 clients. They send a URL (<c>http://10.0.0.1:2379</c>) instead of a host name, which HTTP/2
 /// servers reject. The repair preserves the header's length, both compressed and uncompressed, so that the HPACK tables of both sides stay in sync.
 /// </summary>
-internal static class HostRepair
+internal static class AuthorityRepair
 {
     private const int AuthorityIndex = 1;
 

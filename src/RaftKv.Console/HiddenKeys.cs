@@ -3,7 +3,7 @@ namespace RaftKv.WebConsole;
 /// <summary>The confidential keys that the console hides from unauthorized users.</summary>
 /// <param name="store">The store.</param>
 /// <param name="marked">The prefixes that this application has marked.</param>
-internal sealed class Secrets(KeyValueStore store, IReadOnlyList<string> marked)
+internal sealed class HiddenKeys(KeyValueStore store, IReadOnlyList<string> marked)
 {
     // The default prefix of the data protection keys. It is always hidden, because another application of the cluster may use it.
     private const string DataProtection = "data-protection/";

@@ -4,7 +4,7 @@ namespace RaftKv.Client.Watching;
 /// Looks up the start revision for watches that begin at the current revision. Later writes wait for the lookup, so that a watch sees every write
 /// that its client issues after it.
 /// </summary>
-internal sealed class PresentRevision(Func<KeyRange, Task<long>> ask)
+internal sealed class WatchStartRevision(Func<KeyRange, Task<long>> ask)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<Task> _asked = [];

@@ -6,7 +6,7 @@ namespace RaftKv.Client.Connections;
 /// Rewrites the server's "request too large" error to etcd's text. gRPC for .NET uses the same text when the client rejects a response as too large.
 /// The two must differ, because the write was applied only in the second case.
 /// </summary>
-internal sealed class SizeRefusals(HttpMessageHandler inner) : DelegatingHandler(inner)
+internal sealed class SizeErrorHandler(HttpMessageHandler inner) : DelegatingHandler(inner)
 {
     public const string OfDotNet = "Received message exceeds the maximum configured message size.";
     public const string OfEtcd = "grpc: received message larger than max";

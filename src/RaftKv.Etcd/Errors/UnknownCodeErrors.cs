@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Errors;
 /// Runs lock and election calls, and reports their errors with the status code Unknown. etcd does the same: it runs these calls through an internal
 /// client, which keeps an error's text but loses its code.
 /// </summary>
-internal static class Codeless
+internal static class UnknownCodeErrors
 {
     public static Task RunAsync(Func<Task> call) => RunAsync(async () =>
     {

@@ -5,9 +5,9 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Applies <see cref="HostRepair"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes through unchanged.
+/// Applies <see cref="AuthorityRepair"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes through unchanged.
 /// </summary>
-internal sealed class HostRepairReader(PipeReader inner) : PipeReader
+internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
 {
     private const int FrameHeaderBytes = 9;
     private const byte HeadersFrame = 1;
@@ -115,7 +115,7 @@ internal sealed class HostRepairReader(PipeReader inner) : PipeReader
         if (start > frame.Length)
             return false;
         byte[] block = frame.Slice(start).ToArray();
-        if (!HostRepair.Mend(block))
+        if (!AuthorityRepair.Mend(block))
             return false;
         // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
         int at = 0;

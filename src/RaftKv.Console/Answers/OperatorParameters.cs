@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 namespace RaftKv.WebConsole.Answers;
 
 /// <summary>The parameters of an operator's request.</summary>
-internal sealed class OperatorOrder
+internal sealed class OperatorParameters
 {
     /// <summary>The member that the request concerns.</summary>
     [JsonNumberHandling(JsonNumberHandling.AllowReadingFromString)]

@@ -6,7 +6,7 @@ using Kind = RaftKv.Etcd.Wire.Permission.Types.Type;
 namespace RaftKv.Etcd.Users;
 
 /// <summary>Which keys a request reads and writes.</summary>
-internal static class KeyRights
+internal static class RequestedKeys
 {
     /// <summary>Returns the permissions that a range, put, delete or transaction needs. Both branches of a transaction are included.</summary>
     public static IEnumerable<(Kind Right, ByteString Key, ByteString RangeEnd)> Of(object request)

@@ -9,7 +9,7 @@ namespace RaftKv.Etcd.Telemetry;
 /// <param name="operations">Counts the operations in the responses.</param>
 /// <param name="bytes">The byte counters for a JSON call. They are null for gRPC, where the marshallers count.</param>
 /// <param name="span">Its span; null when it is not traced.</param>
-internal sealed class CallMeasure(MethodMetrics method, OperationMetrics operations, (Tally? Received, Tally? Sent) bytes, Activity? span)
+internal sealed class CallRecorder(MethodMetrics method, OperationMetrics operations, (HotCounter? Received, HotCounter? Sent) bytes, Activity? span)
     : IDisposable
 {
     private readonly long _start = TimeProvider.System.GetTimestamp();

@@ -1,7 +1,7 @@
 namespace RaftKv.Etcd.Memory;
 
 /// <summary>A memory budget that never waits, so it needs no lock and no allocation per caller. Thread-safe.</summary>
-internal sealed class Allowance(long bytesMax)
+internal sealed class NonBlockingBudget(long bytesMax)
 {
     private long _used;
 
