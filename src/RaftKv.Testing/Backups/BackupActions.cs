@@ -17,7 +17,7 @@ internal static class BackupActions
 
     public static string Draw(SplittableRandom random) => Words[random.Next(Words.Length)];
 
-    public static async Task RunAsync(string word, KeyValueStore store, Func<ReplicatedObject<Tally>> tally, SplittableRandom random)
+    public static async Task RunAsync(string word, KeyValueStore store, Func<ReplicatedObject<CommandCounter>> tally, SplittableRandom random)
     {
         string number = FormattableString.Invariant($"{random.Next(1000)}");
         switch (word)
@@ -44,7 +44,7 @@ internal static class BackupActions
                     await store.Leases.RevokeAsync(lease).InPlace();
                 break;
             case "command":
-                await tally().ExecuteAsync(Tally.Increment).InPlace();
+                await tally().ExecuteAsync(CommandCounter.Increment).InPlace();
                 break;
             case "snapshot":
                 await tally().SnapshotAsync().InPlace();

@@ -27,7 +27,7 @@ internal sealed class BackupRun
 
     private readonly Workload _workload;
     private readonly SplittableRandom _random;
-    private readonly SortedDictionary<NodeId, ReplicatedObject<Tally>> _tallies = [];
+    private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _tallies = [];
     private int _faults;
     private bool _areObjectsSound = true;
 
@@ -99,7 +99,7 @@ internal sealed class BackupRun
 
     public void Close(NodeId member)
     {
-        if (_tallies.Remove(member, out ReplicatedObject<Tally>? tally))
+        if (_tallies.Remove(member, out ReplicatedObject<CommandCounter>? tally))
             tally.Dispose();
     }
 
@@ -141,8 +141,8 @@ internal sealed class BackupRun
     private async Task WriteAsync(string word, SimulatedNode node, KeyValueStore store, SplittableRandom random)
     {
         StateTrust trust = _workload.Trust(node);
-        ReplicatedObject<Tally> Open() =>
-            _tallies.TryGetValue(node.Id, out ReplicatedObject<Tally>? open) ? open : _tallies[node.Id] = Tally.Open(store);
+        ReplicatedObject<CommandCounter> Open() =>
+            _tallies.TryGetValue(node.Id, out ReplicatedObject<CommandCounter>? open) ? open : _tallies[node.Id] = CommandCounter.Open(store);
         try
         {
             await BackupActions.RunAsync(word, store, Open, random).InPlace();

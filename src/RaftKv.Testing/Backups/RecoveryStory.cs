@@ -73,7 +73,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         }
         check.Compare(point, Live.Machine.Store);
         if (areObjectsSound)
-            Live.Await(Live.Tally.ExecuteAsync(Tally.Increment).AsTask());
+            Live.Await(Live.CommandCounter.ExecuteAsync(CommandCounter.Increment).AsTask());
         Live.Save();
     }
 
@@ -124,7 +124,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         {
             string word = BackupActions.Draw(random);
             if (areObjectsSound || word is not ("command" or "snapshot"))
-                Live.Await(BackupActions.RunAsync(word, Live.Store, () => Live.Tally, random));
+                Live.Await(BackupActions.RunAsync(word, Live.Store, () => Live.CommandCounter, random));
             if (random.Chance(0.7))
                 Put();
         }

@@ -16,7 +16,7 @@ internal sealed class RestoredCluster : IDisposable
     private readonly string _name;
     private KeyValueStateMachine? _machine;
     private KeyValueStore? _store;
-    private ReplicatedObject<Tally>? _tally;
+    private ReplicatedObject<CommandCounter>? _tally;
 
     /// <param name="name">The cluster ID.</param>
     /// <param name="files">The initial files of the member's directory.</param>
@@ -55,7 +55,7 @@ internal sealed class RestoredCluster : IDisposable
         LeaseTimeProvider = Node.Requests!.Time,
     });
 
-    public ReplicatedObject<Tally> Tally => _tally ??= Backups.Tally.Open(Store);
+    public ReplicatedObject<CommandCounter> CommandCounter => _tally ??= Backups.CommandCounter.Open(Store);
 
     public SimulatedNode Node => Site.Cluster.Nodes[0];
 

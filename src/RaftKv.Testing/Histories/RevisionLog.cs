@@ -9,7 +9,7 @@ namespace RaftKv.Testing.Checkers;
 public sealed class RevisionLog
 {
     // Indexed from the lowest delivered revision. An element is null if no watch delivered its revision.
-    private readonly Told?[] _revisions = [];
+    private readonly DeliveredRevision?[] _revisions = [];
     private readonly long _lowest;
 
     /// <summary>Gathers what the watches of a history delivered.</summary>
@@ -20,7 +20,7 @@ public sealed class RevisionLog
         if (delivered.Count > 0)
         {
             _lowest = delivered.Min(batch => batch.Changes.Min(change => change.Revision));
-            _revisions = new Told?[delivered.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowest + 1];
+            _revisions = new DeliveredRevision?[delivered.Max(batch => batch.Changes.Max(change => change.Revision)) - _lowest + 1];
         }
         foreach (WatchDelivered batch in delivered)
             Take(batch);
@@ -50,21 +50,21 @@ public sealed class RevisionLog
     }
 
     /// <summary>Every change, ascending by revision.</summary>
-    public IEnumerable<HistoryChange> Changes => _revisions.OfType<Told>().SelectMany(told => told.Changes);
+    public IEnumerable<HistoryChange> Changes => _revisions.OfType<DeliveredRevision>().SelectMany(told => told.Changes);
 
     // Keep all changes from the first batch that delivers a revision, and ignore later batches.
     private void Take(WatchDelivered batch)
     {
         foreach (HistoryChange change in batch.Changes)
         {
-            ref Told? told = ref _revisions[change.Revision - _lowest];
-            told ??= new Told(batch);
+            ref DeliveredRevision? told = ref _revisions[change.Revision - _lowest];
+            told ??= new DeliveredRevision(batch);
             if (told.First == batch)
                 told.Changes.Add(change);
         }
     }
 
-    private sealed class Told(WatchDelivered first)
+    private sealed class DeliveredRevision(WatchDelivered first)
     {
         public WatchDelivered First => first;
 

@@ -14,7 +14,7 @@ public static class LogStoreConformance
     private static readonly long[] Groups = [0, 1, 1L << 32, 1L << 62, long.MaxValue - 1, long.MaxValue];
 
     // Each case returns false if the harness could not simulate everything that the case needs.
-    private static readonly SortedList<string, Func<StoreTrial, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
+    private static readonly SortedList<string, Func<ModelComparison, LogStoreHarness, bool>> Cases = new(StringComparer.Ordinal)
     {
         ["A_group_has_the_last_hard_state_or_none"] = Plain(HardStates),
         ["Entries_of_all_sizes_are_read_as_they_were_appended"] = Plain(Sizes),
@@ -47,11 +47,11 @@ public static class LogStoreConformance
         ArgumentNullException.ThrowIfNull(harness);
         using (harness)
         {
-            if (!Cases.TryGetValue(name, out Func<StoreTrial, LogStoreHarness, bool>? run))
+            if (!Cases.TryGetValue(name, out Func<ModelComparison, LogStoreHarness, bool>? run))
                 throw new ArgumentException($"There is no case {name}; use one of {nameof(Names)}.", nameof(name));
             try
             {
-                using StoreTrial trial = new(harness);
+                using ModelComparison trial = new(harness);
                 return run(trial, harness);
             }
             catch (Exception e) when (e is not LogStoreFaultException)
@@ -61,16 +61,16 @@ public static class LogStoreConformance
         }
     }
 
-    private static Func<StoreTrial, LogStoreHarness, bool> Plain(Action<StoreTrial> run) => (trial, _) =>
+    private static Func<ModelComparison, LogStoreHarness, bool> Plain(Action<ModelComparison> run) => (trial, _) =>
     {
         run(trial);
         return true;
     };
 
-    private static Func<StoreTrial, LogStoreHarness, bool> WithPowerCuts(Action<StoreTrial> run) =>
+    private static Func<ModelComparison, LogStoreHarness, bool> WithPowerCuts(Action<ModelComparison> run) =>
         (trial, harness) => Plain(run)(trial, harness) && harness.CutsPower;
 
-    private static void HardStates(StoreTrial trial)
+    private static void HardStates(ModelComparison trial)
     {
         if (Groups.Any(group => trial.Store.ReadHardState(group) is not null))
             throw new LogStoreFaultException("A store that was never written has a hard state; it must return null.", null);
@@ -83,7 +83,7 @@ public static class LogStoreConformance
         trial.Reopen();
     }
 
-    private static void Sizes(StoreTrial trial)
+    private static void Sizes(ModelComparison trial)
     {
         foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
             trial.Append(0, 1, bytes);
@@ -93,7 +93,7 @@ public static class LogStoreConformance
         trial.Reopen();
     }
 
-    private static void Ranges(StoreTrial trial)
+    private static void Ranges(ModelComparison trial)
     {
         // These ranges expose a store that sorts indexes as text or as little-endian bytes.
         trial.Append(0, 1100, 20);
@@ -107,7 +107,7 @@ public static class LogStoreConformance
         }
     }
 
-    private static void Apart(StoreTrial trial)
+    private static void Apart(ModelComparison trial)
     {
         foreach (long group in Groups)
         {
@@ -124,7 +124,7 @@ public static class LogStoreConformance
         trial.Reopen();
     }
 
-    private static void Truncation(StoreTrial trial)
+    private static void Truncation(ModelComparison trial)
     {
         trial.Append(0, 20);
         trial.Flush();
@@ -139,7 +139,7 @@ public static class LogStoreConformance
         }
     }
 
-    private static void Releases(StoreTrial trial)
+    private static void Releases(ModelComparison trial)
     {
         trial.Append(0, 20);
         trial.Flush();
@@ -158,7 +158,7 @@ public static class LogStoreConformance
         trial.Reopen();
     }
 
-    private static void Order(StoreTrial trial)
+    private static void Order(ModelComparison trial)
     {
         trial.Append(0, 10);
         trial.WriteHardState(0);
@@ -172,7 +172,7 @@ public static class LogStoreConformance
         trial.Reopen();
     }
 
-    private static void Threads(StoreTrial trial)
+    private static void Threads(ModelComparison trial)
     {
         foreach (Action step in (Action[])[() => Change(trial), trial.FlushAndCompare, () => Change(trial), trial.FlushAndCompare, trial.Reopen])
         {
@@ -195,7 +195,7 @@ public static class LogStoreConformance
     }
 
     // Each kind is tested alone. For example, a vote is written without entries, and must be just as durable.
-    private static Action[] EachKindOfChange(StoreTrial trial) =>
+    private static Action[] EachKindOfChange(ModelComparison trial) =>
     [
         () => trial.Append(0, 4),
         () => trial.WriteHardState(0),
@@ -205,7 +205,7 @@ public static class LogStoreConformance
         () => trial.Append(0, 3, 1_000_000),
     ];
 
-    private static void Durability(StoreTrial trial)
+    private static void Durability(ModelComparison trial)
     {
         for (int round = 0; round < 2; round++)
         {
@@ -221,7 +221,7 @@ public static class LogStoreConformance
         }
     }
 
-    private static void Unflushed(StoreTrial trial, Action end)
+    private static void Unflushed(ModelComparison trial, Action end)
     {
         foreach (Action change in EachKindOfChange(trial))
         {
@@ -234,7 +234,7 @@ public static class LogStoreConformance
         trial.FlushAndCompare();
     }
 
-    private static bool Atomicity(StoreTrial trial)
+    private static bool Atomicity(ModelComparison trial)
     {
         bool wasStopped = false;
         for (int round = 0; round < 8 && (round == 0 || wasStopped); round++)
@@ -249,7 +249,7 @@ public static class LogStoreConformance
         return wasStopped;
     }
 
-    private static void Mixture(StoreTrial trial)
+    private static void Mixture(ModelComparison trial)
     {
         for (int round = 0; round < 120; round++)
         {
@@ -266,7 +266,7 @@ public static class LogStoreConformance
     }
 
     // The changes that a follower makes when a new leader replaces its last entry.
-    private static void Change(StoreTrial trial)
+    private static void Change(ModelComparison trial)
     {
         if (trial.Last(0) >= trial.First(0))
             trial.Truncate(0, trial.Last(0));
@@ -275,7 +275,7 @@ public static class LogStoreConformance
         trial.WriteHardState(1);
     }
 
-    private static void ChangeAtRandom(StoreTrial trial, long group)
+    private static void ChangeAtRandom(ModelComparison trial, long group)
     {
         (long first, long count) = (trial.First(group), trial.Last(group) + 1 - trial.First(group));
         switch (trial.Random.Next(8))

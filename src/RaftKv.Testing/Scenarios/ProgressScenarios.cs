@@ -56,7 +56,7 @@ internal sealed class ProgressScenarios
         AddFault(1 + _random.Next(_members));
         Scenario scenario = calm.With([.. calm.Steps.Concat(_steps).Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
         // With TightBudget, requests time out after a second, which is too short for slow disks.
-        scenario.Layers &= ~Layers.TightBudget;
+        scenario.StoreFeatures &= ~StoreFeatures.TightBudget;
         scenario.DemandsProgress = true;
         return scenario;
     }

@@ -46,7 +46,7 @@ public sealed class Scenario
     public long EntryWindowBytes { get; init; } = SimulatedClusterOptions.UsualEntryWindowBytes;
 
     /// <summary>The optional features and limits that are enabled. The text form is <c>layers</c> with the sum of the flags.</summary>
-    internal Layers Layers { get; set; }
+    internal StoreFeatures StoreFeatures { get; set; }
 
     /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then spare a quorum. As text it is <c>progress 1</c>.</summary>
     internal bool DemandsProgress { get; set; }
@@ -66,7 +66,7 @@ public sealed class Scenario
     {
         Seed = Seed,
         Members = Members,
-        Layers = Layers,
+        StoreFeatures = StoreFeatures,
         DemandsProgress = DemandsProgress,
         RunMicros = runMicros,
         Build = Build,
@@ -83,8 +83,8 @@ public sealed class Scenario
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
         if (Build != Builds.First)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
-        if (Layers != Layers.None)
-            text.Append(CultureInfo.InvariantCulture, $"layers {(int)Layers}\n");
+        if (StoreFeatures != StoreFeatures.None)
+            text.Append(CultureInfo.InvariantCulture, $"layers {(int)StoreFeatures}\n");
         if (DemandsProgress)
             text.Append("progress 1\n");
         if (AttestationTicks > 0)
@@ -128,7 +128,7 @@ public sealed class Scenario
         {
             Seed = Setting<ulong>(settings, "seed"),
             Members = Setting<int>(settings, "members"),
-            Layers = settings.ContainsKey("layers") ? (Layers)Setting<int>(settings, "layers") : Layers.None,
+            StoreFeatures = settings.ContainsKey("layers") ? (StoreFeatures)Setting<int>(settings, "layers") : StoreFeatures.None,
             DemandsProgress = settings.ContainsKey("progress") && Setting<int>(settings, "progress") != 0,
             RunMicros = Setting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : Builds.First,

@@ -40,7 +40,7 @@ internal sealed class ScenarioRun : IDisposable
             Seed = scenario.Seed,
             Members = scenario.Members,
             OpenMachine = Open,
-            HasLogStores = scenario.Layers.HasFlag(Layers.LogStores),
+            HasLogStores = scenario.StoreFeatures.HasFlag(StoreFeatures.LogStores),
             Formats = workload.Formats(scenario.Build),
             AttestationTicks = scenario.AttestationTicks,
             RaisesFormat = !scenario.HoldsFormat,
@@ -57,12 +57,12 @@ internal sealed class ScenarioRun : IDisposable
         _atlas = new FaultAtlas(Cluster);
         Cluster.Network.MayGive = _atlas.MayGive;
         _faults = new FaultActions(Cluster, _atlas, workload.Formats);
-        new MemberJudge(Cluster, _atlas, _faults).Attend();
+        new MemberFailureCheck(Cluster, _atlas, _faults).Attend();
     }
 
     public SimulatedCluster Cluster { get; }
 
-    public Layers Layers => _scenario.Layers;
+    public StoreFeatures StoreFeatures => _scenario.StoreFeatures;
 
     /// <summary>A request timeout that is long enough for the scenario's slow flushes.</summary>
     public long PatientRequestMicros => 5 * _scenario.FlushMicrosMax;

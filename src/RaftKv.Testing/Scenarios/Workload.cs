@@ -111,8 +111,8 @@ public abstract class Workload
     /// <summary>Adds steps to a generated scenario.</summary>
     internal virtual Scenario Extend(Scenario scenario) => scenario;
 
-    /// <inheritdoc cref="Scenario.Layers"/>
-    internal Layers Layers => Run.Layers;
+    /// <inheritdoc cref="Scenario.StoreFeatures"/>
+    internal StoreFeatures StoreFeatures => Run.StoreFeatures;
 
     /// <summary>Whether any member's state has been distorted in this run.</summary>
     internal bool WasDistorted => Run.WasDistorted;

@@ -69,7 +69,7 @@ public sealed class KeyValueWorkload : Workload
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true)
         {
-            SessionsMax = StoreLayers.SessionsMax(Layers),
+            SessionsMax = StoreFeatureSetup.SessionsMax(StoreFeatures),
         };
 
     /// <inheritdoc/>
@@ -152,7 +152,7 @@ public sealed class KeyValueWorkload : Workload
     {
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
         return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded() && _backups?.IsSettled() != false
-            && SoundMembers().All(node => StoreLayers.IsHistoryBounded(Machine(node).Store, Layers));
+            && SoundMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures));
     }
 
     /// <inheritdoc/>
@@ -173,7 +173,7 @@ public sealed class KeyValueWorkload : Workload
             breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
             if (!WasDistorted)
-                breaches.AddRange(StoreLayers.JudgeHistory(Machine(node).Store, _compacted));
+                breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, _compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long Total = StoreActions.Accounts * StoreActions.OpeningBalance;
@@ -239,7 +239,7 @@ public sealed class KeyValueWorkload : Workload
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
             return known.Store;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node));
-        StoreLayers.LimitResponses(Machine(node), Layers);
+        StoreFeatureSetup.LimitResponses(Machine(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
@@ -247,8 +247,8 @@ public sealed class KeyValueWorkload : Workload
     // The small watch cache holds only some of the events that a watch has missed.
     private KeyValueStoreOptions Options(SimulatedNode node) => new()
     {
-        RequestTimeout = StoreLayers.RequestTimeout(Layers, PatientRequestMicros),
-        HistoryBytesMax = Layers.HasFlag(Layers.BoundedHistory) ? StoreLayers.HistoryBytesMax : null,
+        RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, PatientRequestMicros),
+        HistoryBytesMax = StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         Backup = _backups?.Site.Options(node),
         TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
@@ -258,7 +258,7 @@ public sealed class KeyValueWorkload : Workload
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
         if (step is ["on", var streams])
-            _backups = new BackupRun(this, canSeek: streams == "seeks", StoreLayers.SessionsMax(Layers));
+            _backups = new BackupRun(this, canSeek: streams == "seeks", StoreFeatureSetup.SessionsMax(StoreFeatures));
         else
             _backups?.Act(step, node, Store(node), random);
         return Task.CompletedTask;
@@ -372,7 +372,7 @@ public sealed class KeyValueWorkload : Workload
                 && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
             CompactedException compacted when compacted.RequestedRevision == call.AtRevision
-                && call.AtRevision < (Layers.HasFlag(Layers.BoundedHistory) ? compacted.CompactedRevision : _compacted) => false,
+                && call.AtRevision < (StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? compacted.CompactedRevision : _compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };

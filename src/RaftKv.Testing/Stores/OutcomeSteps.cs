@@ -25,8 +25,8 @@ internal static class OutcomeSteps
             at += 1 + random.Next(pauseMicrosMax);
         }
         Scenario extended = scenario.With([.. steps.OrderBy(step => step.AtMicros)]);
-        foreach (Layers layer in Enum.GetValues<Layers>())
-            extended.Layers |= random.Chance(0.3) ? layer : Layers.None;
+        foreach (StoreFeatures layer in Enum.GetValues<StoreFeatures>())
+            extended.StoreFeatures |= random.Chance(0.3) ? layer : StoreFeatures.None;
         return extended;
     }
 }

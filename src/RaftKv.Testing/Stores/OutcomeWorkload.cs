@@ -37,7 +37,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         if (kind == "overload")
         {
             node.OverloadedUntilMicros = workload.Now + random.Next(OverloadMicrosMax);
-            if (!workload.Layers.HasFlag(Layers.TightBudget))
+            if (!workload.StoreFeatures.HasFlag(StoreFeatures.TightBudget))
                 return Task.CompletedTask;
             // Only with the short timeout can a write stay overloaded until its deadline. Remote clients move from member to member.
             (workload.After(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");

@@ -78,7 +78,7 @@ internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
     {
         Status? status = ErrorMap.Translate(failure, isRead: request is RangeRequest);
         // No run fills the default session table, so no session may have been evicted.
-        if (status?.Detail == WriteStatuses.NoSession && !workload.Layers.HasFlag(Layers.FewSessions) && !workload.WasDistorted)
+        if (status?.Detail == WriteStatuses.NoSession && !workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions) && !workload.WasDistorted)
             FailRun("A session is unknown although the table has room for all sessions.");
         if (status is null && (failure is SimulationException || !workload.WasDistorted))
             FailRun($"A remote call failed: {failure}");

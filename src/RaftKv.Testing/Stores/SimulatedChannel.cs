@@ -80,7 +80,7 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
         where T : IMessage
     {
         bool breaks = random.Chance(BreakChance);
-        bool evicts = breaks && requests is [SessionWrite, ..] && workload.Layers.HasFlag(Layers.FewSessions) && random.Chance(0.5);
+        bool evicts = breaks && requests is [SessionWrite, ..] && workload.StoreFeatures.HasFlag(StoreFeatures.FewSessions) && random.Chance(0.5);
         if (breaks && !evicts)
             Break();
         if (breaks && !evicts && random.Chance(0.2))
@@ -99,7 +99,7 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
             if (evicts)
             {
                 // Other clients fill the session table before this one notices that its response is lost.
-                for (int opened = 0; opened < StoreLayers.SessionsMax(workload.Layers) && node.IsWorking; opened++)
+                for (int opened = 0; opened < StoreFeatureSetup.SessionsMax(workload.StoreFeatures) && node.IsWorking; opened++)
                     await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
                 Break();
             }

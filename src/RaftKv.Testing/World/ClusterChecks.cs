@@ -13,9 +13,9 @@ internal sealed class ClusterChecks
     // Indexed by log index. The payload is null if the entry is not a command, or was not applied yet.
     private readonly List<(Term Term, byte[]? Payload)> _applied = [];
     private readonly List<(Term Term, LogIndex Commit)> _seen = [];
-    private readonly OneCluster _oneCluster = new();
+    private readonly SingleClusterCheck _oneCluster = new();
 
-    public NeedlessElections Elections { get; } = new();
+    public DisruptiveElectionCheck Elections { get; } = new();
 
     /// <summary>Commands applied anywhere so far, in the order of the log.</summary>
     public IReadOnlyList<byte[]> History => [.. _applied.Select(command => command.Payload).OfType<byte[]>()];

@@ -39,7 +39,7 @@ public static class LinearizabilityChecker
                 LinearizabilityOutcome outcome = search.Run(Math.Min(share, before + stepsMax - steps));
                 steps += search.Steps - before;
                 if (outcome == LinearizabilityOutcome.NotLinearizable)
-                    return Verdict(outcome, new SmallestBreach<TState, TCall, TAnswer>(model, stepsMax - steps).Find(search), steps);
+                    return Verdict(outcome, new HistoryMinimizer<TState, TCall, TAnswer>(model, stepsMax - steps).Find(search), steps);
                 if (outcome == LinearizabilityOutcome.Linearizable)
                     open.RemoveAt(i--);
             }

@@ -25,7 +25,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
         _time = time;
         Self = self;
         Receiver = receiver;
-        Snapshots = new MemorySnapshotShelf(snapshots, time);
+        Snapshots = new MemorySnapshotRegistry(snapshots, time);
     }
 
     /// <summary>The member's ID.</summary>
@@ -33,7 +33,7 @@ public sealed class MemoryTransport : ITransport, IAsyncDisposable
 
     internal ITransportReceiver Receiver { get; }
 
-    internal MemorySnapshotShelf Snapshots { get; }
+    internal MemorySnapshotRegistry Snapshots { get; }
 
     /// <inheritdoc/>
     public bool KeepsMessages => false;

@@ -26,7 +26,7 @@ public sealed class SimulatedNetwork
     private readonly SortedDictionary<(NodeId From, NodeId To), List<Action>> _clogged = [];
     private readonly SortedList<(NodeId To, GroupId Group), SimulatedSnapshotFetch> _fetches = [];
     private readonly ArrayBufferWriter<byte> _wire = new(1024);
-    private readonly Stack<Parcel> _spare = new();
+    private readonly Stack<InFlightMessage> _spare = new();
 
     internal SimulatedNetwork(EventQueue events, SplittableRandom random, TraceHash trace, Func<NodeId, INetworkMember> member)
     {
@@ -34,7 +34,7 @@ public sealed class SimulatedNetwork
         _random = random;
         _trace = trace;
         _member = member;
-        OpenSnapshots = new SimulatedSnapshotShelf(events);
+        OpenSnapshots = new SimulatedSnapshotRegistry(events);
         Bandwidth = new LinkBandwidth(events);
     }
 
@@ -124,8 +124,8 @@ public sealed class SimulatedNetwork
         {
             if (IsLost())
                 continue;
-            if (!_spare.TryPop(out Parcel? parcel))
-                parcel = new Parcel(Arrive);
+            if (!_spare.TryPop(out InFlightMessage? parcel))
+                parcel = new InFlightMessage(Arrive);
             parcel.Fill(message.From, message.To, bytes);
             _events.After(queued + Delay(), parcel.Arrive);
         }
@@ -187,7 +187,7 @@ public sealed class SimulatedNetwork
         OpenSnapshots.Forget(member);
     }
 
-    internal SimulatedSnapshotShelf OpenSnapshots { get; }
+    internal SimulatedSnapshotRegistry OpenSnapshots { get; }
 
     internal bool IsUnderWay(SimulatedSnapshotFetch fetch) =>
         _fetches.TryGetValue((fetch.To, fetch.Group), out SimulatedSnapshotFetch? present) && present == fetch;
@@ -268,7 +268,7 @@ public sealed class SimulatedNetwork
             arrive();
     }
 
-    private void Arrive(Parcel parcel)
+    private void Arrive(InFlightMessage parcel)
     {
         if (IsHeld(parcel.From, parcel.To, parcel.Arrive))
             return;
@@ -304,7 +304,7 @@ public sealed class SimulatedNetwork
         _ = MessageCodec.TryRead(bytes, out _);
     }
 
-    private void Deliver(Parcel parcel)
+    private void Deliver(InFlightMessage parcel)
     {
         if (MessageCodec.TryRead(parcel.Bytes, out Message? message) != OperationStatus.Done)
             throw new SimulationException("A message that was written could not be read back.");

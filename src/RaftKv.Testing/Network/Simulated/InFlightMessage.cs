@@ -3,12 +3,12 @@ using RaftKv.Raft;
 namespace RaftKv.Testing.Network;
 
 /// <summary>One encoded message in flight. The object is reused after the message arrives or is lost.</summary>
-internal sealed class Parcel
+internal sealed class InFlightMessage
 {
     private byte[] _bytes = new byte[256];
     private int _length;
 
-    public Parcel(Action<Parcel> arrive) => Arrive = () => arrive(this);
+    public InFlightMessage(Action<InFlightMessage> arrive) => Arrive = () => arrive(this);
 
     public NodeId From { get; private set; }
 

@@ -5,7 +5,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.Logs;
 
 /// <summary>Makes the same changes to a store and to a model of it, and compares the two.</summary>
-internal sealed class StoreTrial(LogStoreHarness harness) : IDisposable
+internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
 {
     private ILogStore? _store;
     private ImmutableSortedDictionary<long, Group> _flushed = ImmutableSortedDictionary<long, Group>.Empty;

@@ -6,7 +6,7 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>Checks that every failure that a member reports is explained by a fault that the atlas has recorded.</summary>
-internal sealed class MemberJudge(SimulatedCluster cluster, FaultAtlas atlas, FaultActions faults)
+internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas atlas, FaultActions faults)
 {
     /// <summary>Subscribes to the cluster's callbacks. A violation is thrown from the callback that reports it.</summary>
     public void Attend()

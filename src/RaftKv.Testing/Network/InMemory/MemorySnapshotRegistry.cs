@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Network;
 /// <summary>
 /// The snapshots that a member has open for its peers, one per peer and group. They stay open for a while, so that a fetch can resume.
 /// </summary>
-internal sealed class MemorySnapshotShelf(ISnapshotSource? source, TimeProvider time) : IDisposable
+internal sealed class MemorySnapshotRegistry(ISnapshotSource? source, TimeProvider time) : IDisposable
 {
     private static readonly TimeSpan KeepTime = TimeSpan.FromSeconds(60);
 

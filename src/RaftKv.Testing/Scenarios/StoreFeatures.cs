@@ -2,7 +2,7 @@ namespace RaftKv.Testing.Scenarios;
 
 /// <summary>Optional parts and limits of the store that a scenario turns on.</summary>
 [Flags]
-internal enum Layers
+internal enum StoreFeatures
 {
     None = 0,
 

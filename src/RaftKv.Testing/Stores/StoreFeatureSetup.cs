@@ -4,31 +4,31 @@ using RaftKv.Testing.Scenarios;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>Sets a simulated store up for the <see cref="Layers"/> of a scenario, and checks the bound on its history.</summary>
-internal static class StoreLayers
+/// <summary>Sets a simulated store up for the <see cref="StoreFeatures"/> of a scenario, and checks the bound on its history.</summary>
+internal static class StoreFeatureSetup
 {
     public const long HistoryBytesMax = 8192;
 
-    public static int SessionsMax(Layers layers) => layers.HasFlag(Layers.FewSessions) ? 3 : SessionTable.SessionsMax;
+    public static int SessionsMax(StoreFeatures layers) => layers.HasFlag(StoreFeatures.FewSessions) ? 3 : SessionTable.SessionsMax;
 
     /// <summary>
     /// The long timeout exceeds the node's own, so that writes with an unknown outcome are retried. The short one ends retries early.
     /// </summary>
-    public static TimeSpan RequestTimeout(Layers layers, long patientMicros) =>
-        layers.HasFlag(Layers.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(patientMicros);
+    public static TimeSpan RequestTimeout(StoreFeatures layers, long patientMicros) =>
+        layers.HasFlag(StoreFeatures.TightBudget) ? TimeSpan.FromSeconds(1) : TimeSpan.FromSeconds(15) + TimeSpan.FromMicroseconds(patientMicros);
 
     /// <summary>Sets the response limit directly, because even the smallest valid memory budget takes megabytes of responses to use up.</summary>
-    public static void LimitResponses(KeyValueStateMachine machine, Layers layers)
+    public static void LimitResponses(KeyValueStateMachine machine, StoreFeatures layers)
     {
-        if (layers.HasFlag(Layers.TightBudget))
+        if (layers.HasFlag(StoreFeatures.TightBudget))
             machine.AnswerBytesMax = 1;
     }
 
     /// <summary>
     /// Whether the history is within twice its bound. The margin is needed because the leader measures it in steps, and before repairs.
     /// </summary>
-    public static bool IsHistoryBounded(MvccStore store, Layers layers) =>
-        !layers.HasFlag(Layers.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
+    public static bool IsHistoryBounded(MvccStore store, StoreFeatures layers) =>
+        !layers.HasFlag(StoreFeatures.BoundedHistory) || HistoryBytes(store) <= 2 * HistoryBytesMax;
 
     /// <summary>
     /// Checks that automatic compaction has not removed too much. It keeps seven eighths of the bound, less one measuring step and one revision.

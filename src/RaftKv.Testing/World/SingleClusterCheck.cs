@@ -6,7 +6,7 @@ namespace RaftKv.Testing.World;
 /// Checks that there are never two clusters. While any disk holds a committed entry, no second log history may begin, and no second identity may be
 /// committed.
 /// </summary>
-internal sealed class OneCluster
+internal sealed class SingleClusterCheck
 {
     private readonly HashSet<NodeId> _holders = [];
     private Term _foundedIn;

@@ -10,7 +10,7 @@ namespace RaftKv.Testing.World;
 /// quorum has received its pre-vote request while out of contact with a leader. Contact is derived from the members' inputs and messages, not from
 /// their own state.
 /// </summary>
-internal sealed class NeedlessElections
+internal sealed class DisruptiveElectionCheck
 {
     private static readonly int ElectionTicks = new RaftOptions { Self = default }.ElectionTicks;
 

@@ -6,7 +6,7 @@ namespace RaftKv.Testing.Checkers;
 /// </summary>
 /// <param name="model">The specification of a correct object.</param>
 /// <param name="stepsMax">The total step limit for all attempts.</param>
-internal sealed class SmallestBreach<TState, TCall, TAnswer>(SequentialModel<TState, TCall, TAnswer> model, long stepsMax)
+internal sealed class HistoryMinimizer<TState, TCall, TAnswer>(SequentialModel<TState, TCall, TAnswer> model, long stepsMax)
     where TState : IEquatable<TState>
 {
     private long _stepsMax;
