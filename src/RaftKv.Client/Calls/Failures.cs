@@ -66,7 +66,8 @@ internal static class Failures
     }
 
     // Whether the response exceeded the client's receive limit or the server's send limit.
-    private static bool IsAboutAnswer(string text) => text is SizeErrorHandler.OfDotNet or "Sending message exceeds the maximum configured message size."
+    private static bool IsAboutAnswer(string text) =>
+        text is SizeErrorHandler.OfDotNet or "Sending message exceeds the maximum configured message size."
         || text.Contains("trying to send message larger than max", StringComparison.Ordinal);
 
     // If connecting failed, the request was never sent. The only timeout below gRPC is the connect timeout.

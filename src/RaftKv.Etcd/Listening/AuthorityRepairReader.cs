@@ -5,7 +5,8 @@ using System.Runtime.InteropServices;
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// Applies <see cref="AuthorityRepair"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes through unchanged.
+/// Applies <see cref="AuthorityRepair"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes through
+/// unchanged.
 /// </summary>
 internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
 {

@@ -14,7 +14,8 @@ internal sealed class MethodMetrics
     /// <param name="ended">Receives each call's status code and duration in seconds. Null if no metric needs them.</param>
     /// <param name="handled">Creates the counter of completed calls for a status code.</param>
     public MethodMetrics(
-        string type, HotCounter started, HotCounter received, HotCounter sent, Action<StatusCode, double>? ended, Func<StatusCode, HotCounter> handled)
+        string type, HotCounter started, HotCounter received, HotCounter sent, Action<StatusCode, double>? ended,
+        Func<StatusCode, HotCounter> handled)
     {
         (Type, Started, Received, Sent, Ended) = (type, started, received, sent, ended);
         _handled = [.. Enum.GetValues<StatusCode>().Order().Select(handled)];

@@ -370,7 +370,8 @@ internal sealed class PeerFinder
             return $"The leader at {leader.Address} supports log format {leader.Formats}, but this build supports {_options.Formats}.";
         if (own.HasCluster)
             return string.Join(' ', Hints(nodes).Prepend(_obstacles.NoLeader(status.Configuration, [own, .. nodes], _now)));
-        return leader is not null ? $"It waits to be added by the leader, {PeerText.Member(leader.Node, leader.Address)}. {WaitReasons.AddressAdvice(own)}"
+        return leader is not null
+            ? $"It waits to be added by the leader, {PeerText.Member(leader.Node, leader.Address)}. {WaitReasons.AddressAdvice(own)}"
             : nodes.Length > 0 ? $"It waits for the cluster at {PeerText.List(nodes, static node => node.Address)} to elect a leader."
             : WaitReasons.Objection(own);
     }

@@ -32,8 +32,8 @@ internal sealed class WaitReasons(IPeerPort port)
 
     /// <summary>The sentence for recorded addresses that are not used.</summary>
     public static string Withheld(IReadOnlyCollection<KeyValuePair<NodeId, string>> peers) =>
-        $"It does not contact {PeerText.List(peers, static peer => PeerText.Member(peer.Key, peer.Value))}, because its own discovery (Peers) does not "
-        + "lead there. Either they are down or have moved, or this data directory is a copy from another deployment, which stays separate.";
+        $"It does not contact {PeerText.List(peers, static peer => PeerText.Member(peer.Key, peer.Value))}, because its own discovery (Peers) "
+        + "does not lead there. Either they are down or have moved, or this data directory is a copy from another deployment, which stays separate.";
 
     /// <summary>Describes what a member without a leader is waiting for.</summary>
     /// <param name="members">The member's configuration.</param>
@@ -57,8 +57,8 @@ internal sealed class WaitReasons(IPeerPort port)
             return lost;
         PeerReport newest = nodes.OrderByDescending(static node => node.Last)
             .ThenByDescending(node => members.IsVoter(node.Node)).ThenBy(static node => node.Node).First();
-        return $"{lost} Only if their data is lost permanently: {PeerText.Member(newest.Node, newest.Address)} has the newest log ({newest.Last}), so "
-            + $"{QuorumLoss.Recovery("that member")} All replicas then need the new ClusterId.";
+        return $"{lost} Only if their data is lost permanently: {PeerText.Member(newest.Node, newest.Address)} has the newest log "
+            + $"({newest.Last}), so {QuorumLoss.Recovery("that member")} All replicas then need the new ClusterId.";
     }
 
     /// <summary>The advice for a node that the leader has yet to reach.</summary>

@@ -11,8 +11,8 @@ internal static class Diagnosis
     /// <param name="earlier">A sample that is at least <see cref="LagInterval"/> older. If it is null, the lag check is skipped.</param>
     public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
     [
-        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(MaintenanceChecks.Run(facts)).Concat(ObjectChecks.Run(facts))
-            .OrderBy(static finding => !finding.IsCritical),
+        .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(MaintenanceChecks.Run(facts))
+            .Concat(ObjectChecks.Run(facts)).OrderBy(static finding => !finding.IsCritical),
     ];
 
     /// <summary>Whether the absence of findings proves that the cluster is healthy. If not, the caller needs another sample.</summary>
