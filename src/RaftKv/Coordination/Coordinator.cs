@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace RaftKv.Coordination;
 
-/// <summary>What coordinates over one store, with the leases that all of it shares.</summary>
+/// <summary>The coordination primitives of one store, and the lease pool that they share.</summary>
 internal sealed class Coordinator
 {
     private static readonly ConditionalWeakTable<IKeyValueStore, Coordinator> All = [];
@@ -13,7 +13,7 @@ internal sealed class Coordinator
     {
         LeasePool leases = new(store, time, Surroundings.GivenLeaseTimeOf(store));
         _leases = leases;
-        Neighbours neighbours = new();
+        LocalWaiters localWaiters = new();
         Admission admission = new(store);
         Locks = new Locks(time, Line);
         Semaphores = new Semaphores(time, Line);
@@ -24,7 +24,7 @@ internal sealed class Coordinator
         Services = new Services(store, time, Line);
         Transactions = new OptimisticRunner(store, time);
 
-        WaitingLine Line(string name) => new(store, leases, neighbours, admission, name);
+        WaitQueue Line(string name) => new(store, leases, localWaiters, admission, name);
     }
 
     public Locks Locks { get; }
@@ -43,7 +43,7 @@ internal sealed class Coordinator
 
     public OptimisticRunner Transactions { get; }
 
-    /// <summary>The one of a store; it lives as long as the store.</summary>
+    /// <summary>Returns the store's coordinator, which lives as long as the store.</summary>
     public static Coordinator Of(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);

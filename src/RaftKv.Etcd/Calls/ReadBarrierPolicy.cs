@@ -1,0 +1,47 @@
+using Grpc.Core;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Calls;
+
+/// <summary>
+/// Decides which requests need a read barrier first. Users and members are looked up in local state, but a client may just have changed them through
+/// another member. The barrier waits until this member has applied every acknowledged write.
+/// </summary>
+internal static class ReadBarrierPolicy
+{
+    private static readonly object IsReached = new();
+
+    /// <summary>Whether a request needs a read barrier.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="checksUsers">Whether authentication is on.</param>
+    public static bool IsNeeded(object request, bool checksUsers) => request switch
+    {
+        // After the barrier, a single key is read on the calling thread, which saves a hop to one of the store's read threads.
+        RangeRequest range => !range.Serializable && (checksUsers || range.RangeEnd.IsEmpty),
+        PutRequest => checksUsers,
+        TxnRequest transaction => checksUsers && !IsSerializable(transaction),
+        MemberListRequest list => list.Linearizable,
+        MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest or AuthenticateRequest or AuthStatusRequest
+            or AuthUserGetRequest or AuthUserListRequest or AuthRoleGetRequest or AuthRoleListRequest => true,
+        // Operators need these most when there is no leader.
+        StatusRequest or HashRequest or HashKVRequest or DefragmentRequest or FactsRequest or Grpc.Health.V1.HealthCheckRequest => false,
+        _ => checksUsers,
+    };
+
+    /// <summary>Records that the request has passed a read barrier, so that its reads do not contact the leader again.</summary>
+    public static void Reached(ServerCallContext context, object request)
+    {
+        if (request is RangeRequest range)
+            range.Serializable = true;
+        else if (request is TxnRequest)
+            context.UserState[IsReached] = IsReached;
+    }
+
+    /// <summary>Whether a read-only transaction may use local state without a read barrier.</summary>
+    public static bool NeedsNoLeader(ServerCallContext context, TxnRequest request) =>
+        IsSerializable(request) || context.UserState.ContainsKey(IsReached);
+
+    // True if all operations are serializable ranges. Unlike in etcd, a transaction with only comparisons is linearizable.
+    private static bool IsSerializable(TxnRequest request) => request.Success.Count + request.Failure.Count > 0
+        && request.Success.Concat(request.Failure).All(static operation => operation.RequestRange is { Serializable: true });
+}

@@ -1,0 +1,73 @@
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>Checks that every failure that a member reports is explained by a fault that the atlas has recorded.</summary>
+internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas atlas, FaultActions faults)
+{
+    /// <summary>Subscribes to the cluster's callbacks. A violation is thrown from the callback that reports it.</summary>
+    public void Attend()
+    {
+        cluster.Faulted = Faulted;
+        cluster.StateRefused = Refused;
+        cluster.StateSetAside = SetAside;
+        cluster.StateJudged = Judge;
+    }
+
+    // A snapshot between undamaged members must never be corrupt.
+    private void Refused(SimulatedNode node, NodeId from, StorageException reason)
+    {
+        if (reason is StorageCorruptException && !faults.IsExcused(node, reason) && !faults.IsExcused(cluster.Node(from), reason))
+            throw new SimulationException($"Member {node.Id} cannot take the state of member {from}: {reason.Message}", reason);
+    }
+
+    // A rebuild from the other members must not hide corruption that the store itself caused.
+    private void SetAside(SimulatedNode node, StorageCorruptException damage)
+    {
+        if (!faults.IsExcused(node, damage))
+            throw new SimulationException($"Member {node.Id} cannot open its machine's files although its disk did as it should: {damage.Message}");
+    }
+
+    private void Judge(SimulatedNode node, StateVerdict verdict)
+    {
+        switch (verdict)
+        {
+            case StateVerdict.Opened:
+                atlas.Opened(node);
+                break;
+            case StateVerdict.Replaced:
+                atlas.Replaced(node.Id);
+                break;
+            case StateVerdict.Diverged when !atlas.IsDamaged(node.Id):
+                throw new SimulationException($"Member {node.Id} was told that its state differs, but nothing has happened to it.");
+            case StateVerdict.Damaged when !atlas.IsDamaged(node.Id):
+                throw new SimulationException($"Member {node.Id} has found damage in its state, but no fault has damaged it.");
+            case StateVerdict.Disputed when !atlas.MayBeDisputed:
+                throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} does not know whose state is right, "
+                    + $"but a majority's is; not {atlas.Words}.");
+            default:
+                break;
+        }
+    }
+
+    private void Faulted(SimulatedNode node, RaftKvException reason)
+    {
+        if (reason.Error == RaftKvError.Removed && (atlas.MayHaveLeft(node.Id) || !atlas.WasMember(node.Id)))
+            return;
+        if (reason.Error == RaftKvError.FormatNotSpoken && !node.Speaks.Covers(cluster.Checks.NewestFormat))
+            return;
+        // A distorted member may stop: it was distorted repeatedly, or its state machine threw on the corrupted command.
+        bool isOfState = node.IsIsolated || (node.MachineFailure is { } failure && ReferenceEquals(reason.InnerException, failure));
+        if (reason.Error == RaftKvError.Faulted && atlas.IsDistorted(node.Id) && isOfState)
+            return;
+        StorageException? met = reason.InnerException as StorageException;
+        bool isStorage = reason.Error == RaftKvError.Storage || met is not null;
+        // A member with a wiped or rolled-back disk may detect that it lost acknowledged entries. That fault has no StorageException.
+        bool isExcused = faults.IsExcused(node, met) || (met is null && atlas.IsDamaged(node.Id));
+        if (!isStorage || !isExcused)
+            throw new SimulationException($"Member {node.Id} faulted: {reason.Message}", reason);
+    }
+}

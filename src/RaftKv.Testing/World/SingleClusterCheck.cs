@@ -1,0 +1,51 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>
+/// Checks that there are never two clusters. While any disk holds a committed entry, no second log history may begin, and no second identity may be
+/// committed.
+/// </summary>
+internal sealed class SingleClusterCheck
+{
+    private readonly HashSet<NodeId> _holders = [];
+    private Term _foundedIn;
+    private Term _checkedThrough;
+    private long _identity;
+
+    public void Check(NodeId member, RaftCore core)
+    {
+        if (core.Commit == LogIndex.Zero)
+        {
+            // Ignore a leader of an earlier term. It may learn of its election late, but it commits nothing.
+            if (core.Role == Role.Leader && _holders.Count > 0 && core.Term > _foundedIn && core.Term > _checkedThrough)
+                CheckLeader(member, core);
+            return;
+        }
+        if (_holders.Add(member) && _holders.Count == 1)
+            _foundedIn = core.Term;
+        long identity = core.ConfigurationAt(core.Commit).Identity;
+        if (identity != 0 && _identity != 0 && identity != _identity)
+            throw new SimulationException($"Member {member} belongs to cluster {identity:x16}, but there is cluster {_identity:x16}.");
+        _identity = identity == 0 ? _identity : identity;
+    }
+
+    /// <summary>
+    /// Records that a member's disk is gone. Returns true if it was the cluster's last disk, so that a new cluster may be bootstrapped.
+    /// </summary>
+    public bool Wiped(NodeId member)
+    {
+        if (!_holders.Remove(member) || _holders.Count > 0)
+            return false;
+        (_identity, _checkedThrough) = (0, Term.Zero);
+        return true;
+    }
+
+    // This runs right after the election, when the leader's log ends with its own first entry.
+    private void CheckLeader(NodeId member, RaftCore core)
+    {
+        _checkedThrough = core.Term;
+        if (core.Status.Last.Index.Value == 1)
+            throw new SimulationException($"Member {member} bootstraps a second cluster in term {core.Term}: it was elected with an empty log.");
+    }
+}
