@@ -189,8 +189,8 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override void Check(SimulatedNode node)
     {
-        // The leader saves the backups, and any member can become the leader, so each needs an open store.
-        if (_backups is not null && node is { IsWorking: true })
+        // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
+        if (node is { IsWorking: true })
             _ = Store(node);
         _backups?.Look();
     }
