@@ -11,8 +11,8 @@ public sealed class Counters
     private readonly IKeyValueStore _store;
     private readonly Lock _lock = new();
 
-    // For each counter with a write in flight, the sum of the additions for the next write.
-    private readonly Dictionary<string, Sum> _next = [];
+    // For each counter with a write in flight, the additions for the next write.
+    private readonly Dictionary<string, Batch> _next = [];
 
     internal Counters(IKeyValueStore store) => _store = store;
 
@@ -28,20 +28,20 @@ public sealed class Counters
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         cancellationToken.ThrowIfCancellationRequested();
-        Sum sum;
-        long own;
+        Batch batch;
+        int own;
         bool isFirst;
         lock (_lock)
         {
-            isFirst = !_next.TryGetValue(name, out Sum? gathered);
-            sum = gathered ?? new Sum();
-            own = sum.Amount = checked(sum.Amount + amount);
-            sum.IsWanted = true;
-            _next[name] = sum;
+            isFirst = !_next.TryGetValue(name, out Batch? gathered);
+            _next[name] = batch = gathered ?? new Batch();
+            own = batch.Amounts.Count;
+            batch.Amounts.Add(amount);
         }
         if (isFirst)
             _ = WriteAsync(name);
-        return await sum.Before.Task.WaitAsync(cancellationToken).InPlace() + own;
+        return (await batch.Values.Task.WaitAsync(cancellationToken).InPlace())[own]
+            ?? throw new OverflowException($"Adding {amount} to the counter '{name}' would overflow it. Nothing was added.");
     }
 
     /// <summary>Reads a counter. Returns 0 if the counter does not exist.</summary>
@@ -62,54 +62,57 @@ public sealed class Counters
     {
         while (true)
         {
-            Sum sum;
+            Batch batch;
             lock (_lock)
             {
-                sum = _next[name];
-                if (!sum.IsWanted)
+                batch = _next[name];
+                if (batch.Amounts.Count == 0)
                 {
                     _next.Remove(name);
                     return;
                 }
-                _next[name] = new Sum();
+                _next[name] = new Batch();
             }
             try
             {
-                long before = await AddOnceAsync(KeyRange.Single(name), sum.Amount).InPlace();
-                InlineCompletion.Complete(_store, () => sum.Before.SetResult(before));
+                long?[] values = await AddOnceAsync(KeyRange.Single(name), batch.Amounts).InPlace();
+                InlineCompletion.Complete(_store, () => batch.Values.SetResult(values));
             }
             catch (Exception failed)
             {
-                InlineCompletion.Complete(_store, () => sum.Before.SetException(failed));
+                InlineCompletion.Complete(_store, () => batch.Values.SetException(failed));
             }
         }
     }
 
-    // Returns the previous value.
-    private async ValueTask<long> AddOnceAsync(KeyRange key, long amount)
+    // Returns the value after each addition. An addition that would overflow is skipped and gets null, so that it fails no other caller.
+    private async ValueTask<long?[]> AddOnceAsync(KeyRange key, List<long> amounts)
     {
         KeyValue? known = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
         while (true)
         {
-            long before = Read(known);
-            byte[] after = Encoding.UTF8.GetBytes(checked(before + amount).ToString(CultureInfo.InvariantCulture));
+            long value = Read(known);
+            long?[] values = new long?[amounts.Count];
+            for (int i = 0; i < values.Length; i++)
+            {
+                if ((Int128)value + amounts[i] is var sum && sum >= long.MinValue && sum <= long.MaxValue)
+                    values[i] = value = (long)sum;
+            }
+            byte[] after = Encoding.UTF8.GetBytes(value.ToString(CultureInfo.InvariantCulture));
+            Operation[] put = values.All(static one => one is null) ? [] : [Operation.Put(key.Start, after, PutOptions.KeepingLease(known?.Lease))];
             TransactionResult? added = await _store.TryCommitAsync(
-                Transaction.When(Compare.ModRevision(key).Equal(known?.ModRevision ?? 0))
-                    .Then(Operation.Put(key.Start, after, PutOptions.KeepingLease(known?.Lease)))
-                    .Else(Operation.Range(key))).InPlace();
+                Transaction.When(Compare.ModRevision(key).Equal(known?.ModRevision ?? 0)).Then(put).Else(Operation.Range(key))).InPlace();
             if (added is null or { Succeeded: true })
-                return before;
+                return values;
             known = ((RangeResult)added.Results[0]).Items is [var present] ? present : null;
         }
     }
 
-    private sealed class Sum
+    private sealed class Batch
     {
-        public long Amount { get; set; }
+        public List<long> Amounts { get; } = [];
 
-        public bool IsWanted { get; set; }
-
-        /// <summary>The counter's value before the sum was added. Continuations run inline.</summary>
-        public TaskCompletionSource<long> Before { get; } = new();
+        /// <summary>The result of each addition. Continuations run inline.</summary>
+        public TaskCompletionSource<long?[]> Values { get; } = new();
     }
 }

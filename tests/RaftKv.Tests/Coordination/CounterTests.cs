@@ -33,6 +33,23 @@ public sealed class CounterTests
     }
 
     [Fact]
+    public async Task An_overflow_fails_only_its_own_caller_among_concurrent_ones()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        await member.Store.PutAsync("full", $"{long.MaxValue - 1}");
+        TaskCompletionSource gathered = new();
+        Interposed store = new(member.Store) { After = _ => gathered.Task };
+        long[] amounts = [1, 1, -1, long.MaxValue, -1];
+
+        Task<long>[] calls = [.. amounts.Select(amount => store.Counters.AddAsync("full", amount).AsTask())];
+        gathered.SetResult();
+
+        await Assert.ThrowsAsync<OverflowException>(() => calls[1]);
+        await Assert.ThrowsAsync<OverflowException>(() => calls[3]);
+        Assert.Equal((long.MaxValue, long.MaxValue - 1, long.MaxValue - 2), (await calls[0], await calls[2], await calls[4]));
+    }
+
+    [Fact]
     public async Task An_overflow_or_a_nonnumeric_value_throws_and_leaves_the_key_unchanged()
     {
         await using OneMember member = await OneMember.OpenAsync();
