@@ -10,6 +10,7 @@ internal static class SourceCopy
         "tests/RaftKv.Etcd.Tests/Simulation", "tests/RaftKv.Tests/Coordination/Simulation",
         "tests/RaftKv.Raft.Tests", "tests/RaftKv.Node.Tests/Discovery", "tests/RaftKv.Mutants", "tests/RaftKv.Mutants.Tests",
         "tests/RaftKv.Tests/Objects/Upgrades", "tests/RaftKv.Hosting.Tests/Jobs/Simulation",
+        "tests/RaftKv.Tests/Leases/Simulation", "tests/RaftKv.Hosting.Tests/Queues/Simulation",
     ];
 
     private static readonly string[] Settings =
