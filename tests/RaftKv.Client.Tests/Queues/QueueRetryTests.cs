@@ -28,7 +28,9 @@ public sealed class QueueRetryTests(Homes homes)
 
         Assert.Null(await store.Queues.TakeAsync("letters", Twice));
         List<DeadLetter> dead = await store.Queues.ListDeadLettersAsync("letters").ToListAsync();
-        Assert.Equal([("thrown", 2, "second\nline"), ("crashed", 2, null)], dead.Select(one => (one.ValueText, one.Attempts, one.Reason)));
+        Assert.Equal(
+            [("thrown", 2, "second\nline"), ("crashed", 2, "The last attempt did not finish")],
+            dead.Select(one => (one.ValueText, one.Attempts, one.Reason?.Split(':')[0])));
         QueueStatus status = await store.Queues.GetStatusAsync("letters");
         Assert.Equal((0, 0, 2, TimeSpan.Zero), (status.Depth, status.Ready, status.DeadLetters, status.OldestAge));
 

@@ -15,7 +15,7 @@ public sealed class CostTests
     private static readonly LockOptions Shared = new() { Shared = true, TimeToLive = LockTests.TenMinutes.TimeToLive };
 
     public static MatrixTheoryData<string, bool> Cases =>
-        new(["lock", "shared lock", "semaphore", "election", "barrier", "service", "counter", "transaction"], [false, true]);
+        new(["lock", "shared lock", "semaphore", "election", "barrier", "queue", "service", "counter", "transaction"], [false, true]);
 
     [Theory, MemberData(nameof(Cases))]
     public async Task Ten_times_the_participants_read_and_write_as_much_each(string primitive, bool hasManyProcesses)
@@ -63,6 +63,12 @@ public sealed class CostTests
                 break;
             case "barrier":
                 await process.Barriers.SignalAndWaitAsync("name", count, LockTests.TenMinutes);
+                break;
+            case "queue":
+                Task<QueueItem?> taken = process.Queues.TakeAsync("name", LockTests.TenMinutes).AsTask();
+                await allArrived;
+                await process.Queues.EnqueueAsync("name", "item"u8.ToArray());
+                await (await taken)!.CompleteAsync();
                 break;
             case "counter":
                 await process.Counters.AddAsync("name");

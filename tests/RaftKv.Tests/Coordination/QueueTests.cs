@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using RaftKv.Coordination;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Testing;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
@@ -99,5 +100,43 @@ public sealed class QueueTests
 
         await (await frozen)!.CompleteAsync();
         Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("jobs/")));
+    }
+
+    [Fact]
+    public async Task Idle_consumers_of_several_processes_stop_checking_and_write_nothing()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        Interposed store = new(member.Store);
+        ManualTime time = new();
+        using CancellationTokenSource stop = new();
+        Coordinator[] processes = [new(store, time), new(store, time)];
+        Task consumers = Task.WhenAll(
+            Enumerable.Range(0, 2).Select(i => processes[i].Queues.TakeAsync("jobs", LockTests.TenMinutes, stop.Token).AsTask()));
+        await Until.True(() => store.Calls.Count(static call => call == "Watch") == 2, "both wait");
+        long revision = await member.Store.ReadBarrierAsync();
+
+        time.Advance(TakerEviction.Interval);
+        await Until.True(() => store.Calls.Count(static call => call == "Watch") == 3, "the second has checked the queue");
+        int calls = store.Calls.Count;
+        time.Advance(20 * TakerEviction.Interval);
+
+        Assert.Equal((calls, revision), (store.Calls.Count, await member.Store.ReadBarrierAsync()));
+        await stop.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => consumers);
+    }
+
+    [Fact]
+    public async Task The_status_ignores_the_applications_keys_and_follows_the_clock_of_expiring_keys()
+    {
+        ManualTime time = new() { Epoch = DateTimeOffset.UnixEpoch };
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 1, time);
+        KeyValueStore store = cluster.Members[0];
+        foreach (string key in new[] { "jobs/dead/0001", "jobs/items/0001", "jobs/items/0002" })
+            await store.PutAsync(key, "record");
+        await store.Queues.EnqueueAsync("jobs", "a"u8.ToArray());
+
+        time.Advance(TimeSpan.FromHours(1));
+
+        Assert.Equal("Depth = 1, Ready = 1, DeadLetters = 0, OldestAge = 01:00:00", $"{await store.Queues.GetStatusAsync("jobs")}");
     }
 }

@@ -10,6 +10,8 @@ namespace RaftKv.Coordination;
 /// <param name="attemptsMax">The number of attempts after which an item becomes a dead letter, or null for no limit.</param>
 internal sealed class ItemTaker(QueueKeys keys, Place place, LeasePool leases, ItemIdSource ids, int? attemptsMax)
 {
+    private const string Unfinished = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
+
     private IKeyValueStore Store => place.Store;
 
     /// <returns>Null if the time is up, or the consumer has to join the wait queue again.</returns>
@@ -50,7 +52,7 @@ internal sealed class ItemTaker(QueueKeys keys, Place place, LeasePool leases, I
         AttemptRecord record = AttemptRecord.Read(delivered.Record);
         if (record.Count >= attemptsMax)
         {
-            Transaction bury = WhenUnchanged(id, delivered.Record).Then(keys.DeadLetter(id, record));
+            Transaction bury = WhenUnchanged(id, delivered.Record).Then(keys.DeadLetter(id, record with { Reason = record.Reason ?? Unfinished }));
             return new Outcome(IsPlaceLost: await Store.TryCommitAsync(bury, place.Lease.Ended).InPlace() is { Succeeded: false });
         }
         // The item moves to the end of the queue, so that it cannot block the others if it fails again. Moving it now also covers a crash.

@@ -36,6 +36,12 @@ internal sealed class QueueKeys
     /// <summary>The keys whose changes can make an item ready.</summary>
     public KeyRange ItemsAndClaims => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
 
+    /// <summary>The name of the wait queue of the consumers.</summary>
+    public string Takers => $"{Name}/takers";
+
+    /// <summary>Like <see cref="ItemsAndClaims"/>, but with the consumers' keys.</summary>
+    public KeyRange ItemsToTakers => KeyRange.Between(Items.All.Start, KeyRange.Prefix($"{Takers}/").End!.Value);
+
     public static void CheckDelay(TimeSpan delay)
     {
         if (delay < TimeSpan.Zero || delay > DelayMax)

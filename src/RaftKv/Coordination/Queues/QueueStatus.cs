@@ -18,4 +18,8 @@ public sealed class QueueStatus
     /// <summary>The time since the first ready item was enqueued, not counting the delay with which it was enqueued.</summary>
     /// <value>Zero if no item is ready, and null if an earlier release enqueued the item. It compares the producer's clock with this one.</value>
     public TimeSpan? OldestAge { get; }
+
+    /// <summary>Returns all four figures as text, for logs.</summary>
+    public override string ToString() =>
+        $"Depth = {Depth}, Ready = {Ready}, DeadLetters = {DeadLetters}, OldestAge = {OldestAge?.ToString() ?? "unknown"}";
 }

@@ -15,6 +15,7 @@ public sealed class Queues
     private const int DeadLettersPerPage = 100;
 
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+    private static readonly RangeOptions FirstKeys = new() { KeysOnly = true, Limit = 100 };
 
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
@@ -22,9 +23,16 @@ public sealed class Queues
     private readonly Func<string, WaitQueue> _line;
     private readonly ItemIdSource _ids;
     private readonly ItemSearch _search;
+    private readonly TakerEviction _eviction;
 
-    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitQueue> line) =>
+    // The clock of the items' due times. It is the one by which their delays expire.
+    private readonly TimeProvider _dueTime;
+
+    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitQueue> line)
+    {
         (_store, _time, _leases, _line, _ids, _search) = (store, time, leases, line, new ItemIdSource(store), new ItemSearch(store));
+        (_eviction, _dueTime) = (new TakerEviction(store, time, _search), Surroundings.GivenLeaseTimeOf(store) ?? time);
+    }
 
     /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
@@ -140,12 +148,11 @@ public sealed class Queues
         HoldRules.Check(how);
         HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_time, how.WaitTimeout);
-        WaitQueue takers = _line($"{name}/takers");
+        WaitQueue takers = _line(keys.Takers);
         while (true)
         {
             // Only the first waiting consumer searches, so consumers do not compete for the same item.
-            (Place? place, _) = await takers.WaitAsync(WaitRule.Exclusive, default, how.TimeToLive, deadline, cancellationToken).InPlace();
-            if (place is null)
+            if (await WaitUntilFirstAsync(keys, takers, how.TimeToLive, deadline, cancellationToken).InPlace() is not { } place)
                 return null;
             bool isTaken = false;
             using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, place.Lease.Ended);
@@ -153,6 +160,8 @@ public sealed class Queues
             {
                 QueueItem? item = await new ItemTaker(keys, place, _leases, _ids, attemptsMax).TakeAsync(_search, deadline, either.Token).InPlace();
                 isTaken = item is not null;
+                if (isTaken)
+                    _eviction.Reset(keys);
                 if (isTaken || deadline.IsOver)
                     return item;
             }
@@ -176,12 +185,13 @@ public sealed class Queues
     public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default)
     {
         QueueKeys keys = new(name);
-        Operation[] reads = [.. new[] { keys.Items, keys.Claims, keys.DeadLetters }.Select(static folder => Operation.Range(folder.All, CountOnly))];
+        QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
+        Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.All, FirstKeys))];
         TransactionResult counted = await _store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        long[] counts = [.. counted.Results.Select(static read => ((RangeResult)read).Count)];
+        long[] counts = [.. folders.Zip(counted.Results, Count)];
         (long items, long claims, long dead) = (counts[0], counts[1], counts[2]);
         string? first = (await _search.FindAsync(keys, cancellationToken).InPlace()).Ready;
-        TimeSpan? age = first is null ? TimeSpan.Zero : _time.GetUtcNow() - ItemId.DueTimeOf(first);
+        TimeSpan? age = first is null ? TimeSpan.Zero : _dueTime.GetUtcNow() - ItemId.DueTimeOf(first);
         return new QueueStatus(Math.Max(0, items - dead), Math.Max(0, items - claims), dead, age < TimeSpan.Zero ? TimeSpan.Zero : age);
     }
 
@@ -231,11 +241,36 @@ public sealed class Queues
     private static Transaction Delayed(QueueKeys keys, string id, ReadOnlyMemory<byte> value, TimeSpan delay) =>
         Transaction.Always(Operation.Put(keys.Items.Key(id), value), keys.Delay(id, delay));
 
+    // The application's keys are left out if they are on the first page, so the count is exact for a folder that fits on it.
+    private static long Count(QueueKeys.Folder folder, OperationResult read) =>
+        ((RangeResult)read).Count - ((RangeResult)read).Items.Count(pair => !ItemId.IsValid(folder.IdOf(pair)));
+
+    // Returns null if the time is up.
+    private async ValueTask<Place?> WaitUntilFirstAsync(
+        QueueKeys keys, WaitQueue takers, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
+        _eviction.BeginWait(keys, takers);
+        try
+        {
+            while (true)
+            {
+                (Place? place, bool isBlockedLocally) =
+                    await takers.WaitAsync(WaitRule.Exclusive, default, timeToLive, deadline, cancellationToken).InPlace();
+                if (place is not null || isBlockedLocally || !await _eviction.TryEvictAsync(keys, takers, cancellationToken).InPlace())
+                    return place;
+            }
+        }
+        finally
+        {
+            _eviction.EndWait(keys);
+        }
+    }
+
     private async ValueTask<string> NewIdAsync(QueueKeys keys, TimeSpan delay, CancellationToken cancellationToken)
     {
         QueueKeys.CheckDelay(delay);
         RangeResult now = await _store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
-        return _ids.Next(now.Revision, _time.GetUtcNow() + delay);
+        return _ids.Next(now.Revision, _dueTime.GetUtcNow() + delay);
     }
 
     private async ValueTask<bool> ChangeDeadLetterAsync(

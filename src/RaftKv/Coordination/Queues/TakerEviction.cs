@@ -1,0 +1,130 @@
+using System.Collections.Concurrent;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Deletes other processes' keys from a queue's wait queue when the first consumer leaves a ready item untaken.</summary>
+/// <remarks>
+/// Otherwise a crashed consumer would block the others until its lease expires. Evicting a live consumer is safe, also one of an earlier release:
+/// its claim is conditional on its key, so it fails and the consumer joins again.
+/// </remarks>
+internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, ItemSearch search)
+{
+    /// <summary>The time between two checks of one process, and the least time that the first consumer gets to take a ready item.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    // A crashed process has up to AdmittedMax keys, mixed with those of live ones. The limit bounds how many live consumers must join again.
+    private const int EvictedMax = 2 * Admission.AdmittedMax;
+    private const int KeysPerTransaction = 8;
+
+    private static readonly TimeSpan GraceMax = TimeSpan.FromSeconds(8);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, Watchdog> _watchdogs = [];
+    private readonly ConcurrentDictionary<string, Stall> _stalls = new();
+
+    /// <summary>Checks the queue in the background until the matching <see cref="EndWait"/>. All consumers of this process share the checks.</summary>
+    public void BeginWait(QueueKeys keys, WaitQueue takers)
+    {
+        lock (_lock)
+        {
+            if (!_watchdogs.TryGetValue(keys.Name, out Watchdog? watchdog))
+            {
+                CancellationTokenSource stop = new();
+                // Most waits end before the timer fires, and so cost no request.
+                ITimer start = time.CreateTimer(state => _ = RunAsync(keys, takers, stop.Token), null, Interval, Timeout.InfiniteTimeSpan);
+                _watchdogs.Add(keys.Name, watchdog = new Watchdog(start, stop));
+            }
+            watchdog.Waiters++;
+        }
+    }
+
+    public void EndWait(QueueKeys keys)
+    {
+        Watchdog watchdog;
+        lock (_lock)
+        {
+            watchdog = _watchdogs[keys.Name];
+            if (--watchdog.Waiters > 0)
+                return;
+            _watchdogs.Remove(keys.Name);
+        }
+        watchdog.Start.Dispose();
+        InlineCompletion.Complete(store, watchdog.Stop.Cancel);
+    }
+
+    /// <summary>Called when this process has taken an item, which ends any stall.</summary>
+    public void Reset(QueueKeys keys) => _stalls.TryRemove(keys.Name, out _);
+
+    /// <summary>Checks the queue once, for a consumer that does not wait long enough for the background checks.</summary>
+    /// <returns>Whether consumers were evicted.</returns>
+    public async ValueTask<bool> TryEvictAsync(QueueKeys keys, WaitQueue takers, CancellationToken cancellationToken) =>
+        (await CheckAsync(keys, takers, cancellationToken).InPlace()).HasEvicted;
+
+    private async Task RunAsync(QueueKeys keys, WaitQueue takers, CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested)
+        {
+            try
+            {
+                if ((await CheckAsync(keys, takers, stop).InPlace()).HealthyAt is { } revision)
+                    await Changes.NextAsync(store, keys.ItemsToTakers, revision, onlyDeletes: false, stop).InPlace();
+            }
+            catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException or OperationCanceledException)
+            {
+                // The consumers' own requests report an outage. The check is repeated for as long as they wait.
+            }
+            await Task.Delay(Interval, time, CancellationToken.None).InPlace();
+        }
+    }
+
+    // HealthyAt is a revision after which only a change of the queue can begin a stall.
+    private async ValueTask<(bool HasEvicted, long? HealthyAt)> CheckAsync(QueueKeys keys, WaitQueue takers, CancellationToken cancellationToken)
+    {
+        (KeyValue? first, long revision) = await takers.FirstAsync(cancellationToken).InPlace();
+        if (first is null || takers.IsLocal(first))
+            return (false, revision);
+        if ((await search.FindAsync(keys, cancellationToken).InPlace()).Ready is not { } item)
+        {
+            Reset(keys);
+            return (false, revision);
+        }
+        Stall? stall = _stalls.GetValueOrDefault(keys.Name);
+        if (stall?.Item == item && stall.Taker == first.CreateRevision)
+            return (time.GetElapsedTime(stall.Since) >= stall.Grace && await EvictAsync(takers, first, cancellationToken).InPlace(), null);
+        // Each further consumer gets twice the time for the same item. Otherwise consumers on slow links could evict each other forever.
+        TimeSpan grace = stall?.Item == item ? TimeSpan.FromTicks(Math.Min(2 * stall.Grace.Ticks, GraceMax.Ticks)) : Interval;
+        _stalls[keys.Name] = new Stall(item, first.CreateRevision, time.GetTimestamp(), grace);
+        return (false, null);
+    }
+
+    // Keys do not show which process wrote them, so the later ones go too. Otherwise each key of a crashed process would cause another stall.
+    private async ValueTask<bool> EvictAsync(WaitQueue takers, KeyValue first, CancellationToken cancellationToken)
+    {
+        RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, KeysOnly = true };
+        RangeResult found = await store.RangeAsync(takers.Keys, oldestFirst, cancellationToken).InPlace();
+        List<KeyValue> waiting = await takers.ContendersAsync(found, cancellationToken).InPlace();
+        if (waiting.FirstOrDefault()?.CreateRevision != first.CreateRevision)
+            return false;
+        bool hasEvicted = false;
+        foreach (KeyValue[] group in waiting.Where(pair => !takers.IsLocal(pair)).Take(EvictedMax).Chunk(KeysPerTransaction))
+        {
+            Transaction evict = Transaction
+                .When([.. group.Select(static pair => Compare.ModRevision(KeyRange.Single(pair.Key)).Equal(pair.ModRevision))])
+                .Then([.. group.Select(static pair => Operation.Delete(KeyRange.Single(pair.Key)))]);
+            // The first group unblocks this process's consumers, which ends their wait. That must not cancel the other groups.
+            if (await store.TryCommitAsync(evict, hasEvicted ? CancellationToken.None : cancellationToken).InPlace() is { Succeeded: false })
+                break;
+            hasEvicted = true;
+        }
+        return hasEvicted;
+    }
+
+    // A ready item, and the create revision of the first consumer's key.
+    private sealed record Stall(string Item, long Taker, long Since, TimeSpan Grace);
+
+    private sealed record Watchdog(ITimer Start, CancellationTokenSource Stop)
+    {
+        public int Waiters { get; set; }
+    }
+}

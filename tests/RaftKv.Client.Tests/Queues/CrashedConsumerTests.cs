@@ -1,0 +1,53 @@
+using RaftKv.Client.Tests.Support;
+using RaftKv.Coordination;
+using RaftKv.Node.Tests.Support;
+
+namespace RaftKv.Client.Tests.Queues;
+
+/// <summary>Consumers that crashed while they waited. Their leases outlast the tests.</summary>
+public sealed class CrashedConsumerTests(Homes homes)
+{
+    private static readonly WaitOptions Patient = new() { TimeToLive = Homes.LeaseTime };
+
+    [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
+    public async Task Crashed_consumers_between_live_ones_do_not_hold_up_ready_items(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        await store.PutAsync("stalled/takers/7", "record");
+        List<Task<QueueItem?>> waiting = [];
+        for (int process = 1; process <= 3; process++)
+        {
+            await AddCrashedAsync(store, "stalled");
+            waiting.Add(new MeteredStore(store).Queues.TakeAsync("stalled", Patient).AsTask());
+            await Until.True(async () => await store.CountAsync(KeyRange.Prefix("stalled/")) == 1 + 2 * process, "it waits");
+        }
+
+        foreach (string value in new[] { "a", "b", "c" })
+            await store.Queues.EnqueueAsync("stalled", KeyRange.Bytes(value));
+
+        QueueItem?[] taken = await Task.WhenAll(waiting);
+        Assert.Equal([("a", 1), ("b", 1), ("c", 1)], taken.Select(static item => (item!.ValueText, item.Attempt)).Order());
+        await Task.WhenAll(taken.Select(static item => item!.CompleteAsync().AsTask()));
+        Assert.Equal("record", Assert.Single((await store.RangeAsync(KeyRange.Prefix("stalled/"))).Items).ValueText);
+    }
+
+    [Fact]
+    public async Task A_consumer_that_polls_gets_past_a_crashed_one()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Server);
+        await AddCrashedAsync(store, "polled");
+        await store.Queues.EnqueueAsync("polled", "a"u8.ToArray());
+        WaitOptions noWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime };
+        QueueItem? item = null;
+
+        await Until.True(async () => (item = await store.Queues.TakeAsync("polled", noWait)) is not null, "it has the item");
+
+        await item!.CompleteAsync();
+    }
+
+    private static async Task AddCrashedAsync(IKeyValueStore store, string name)
+    {
+        long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
+        await store.PutAsync($"{name}/takers/{lease:x}", "", new PutOptions { Lease = lease });
+    }
+}
