@@ -32,6 +32,26 @@ public sealed class DroppedValueTests(Homes homes)
     }
 
     [Fact]
+    public async Task An_optimistic_transaction_finishes_although_its_values_are_dropped_during_every_attempt()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Server);
+        await PutCacheEntryAsync(store, "0");
+        int attempts = 0;
+
+        (string? single, string inRange) = await store.TransactAsync(async transaction =>
+        {
+            await transaction.GetAsync("cold");
+            Assert.InRange(++attempts, 1, 3);
+            await PutCacheEntryAsync(store, $"{attempts}");
+            return (await transaction.GetAsync("hot/b"), (await transaction.RangeAsync(KeyRange.Prefix("hot/b")))[0].ValueText);
+        });
+
+        // Both reads see the value from the start of the third attempt.
+        Assert.EndsWith("2", single, StringComparison.Ordinal);
+        Assert.Equal(single, inRange);
+    }
+
+    [Fact]
     public async Task A_watch_from_the_past_continues_after_a_dropped_value()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Server);

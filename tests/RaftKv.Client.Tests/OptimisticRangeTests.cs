@@ -73,4 +73,18 @@ public sealed class OptimisticRangeTests(Homes homes)
 
         Assert.Equal(lease, (await store.GetAsync("own/b"))!.Lease);
     }
+
+    [Fact]
+    public async Task A_commit_after_reading_too_many_keys_is_refused_with_the_range_and_its_size()
+    {
+        IKeyValueStore store = await homes.OpenAsync(Home.Server);
+        foreach (int[] numbers in Enumerable.Range(0, 5000).Chunk(125))
+            await store.TransactAsync(Transactions.Transaction.Always([.. numbers.Select(n => Transactions.Operation.Put($"huge/{n}", ""))]));
+
+        InvalidRequestException refused = await Assert.ThrowsAsync<InvalidRequestException>(async () =>
+            await store.TransactAsync(async transaction => transaction.Put("sum", $"{await transaction.CountAsync(KeyRange.Prefix("huge/"))}")));
+
+        Assert.Equal(RequestError.TooManyOperations, refused.Error);
+        Assert.Matches("5000 keys in ranges .*huge/", refused.Message);
+    }
 }

@@ -4,6 +4,9 @@ namespace RaftKv.Coordination;
 /// <remarks>No await here continues inline, because the caller's function may follow it.</remarks>
 internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
 {
+    // Half of the default limit for the operations in a transaction.
+    private const int PrefetchedMax = 64;
+
     // The same as the default timeout of a lock.
     private static readonly TimeSpan ConflictsMax = WaitOptions.Default.WaitTimeout;
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
@@ -15,13 +18,17 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
         WaitDeadline deadline = new(time, ConflictsMax);
         OptimisticTransaction attempt = new(store, cancellationToken);
         IDisposable? turn = null;
+        List<(KeyRange Keys, bool KeysOnly)> missed = [];
         try
         {
             for (int conflicts = 0; ;)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 long start = time.GetTimestamp();
+                // A value that is overwritten and dropped faster than the function runs can only be read at the start of the snapshot.
+                await attempt.PrefetchAsync(missed).ConfigureAwait(false);
                 (bool hasReturned, T result) = await TryAsync(function, attempt).ConfigureAwait(false);
+                missed = [.. missed.Concat(attempt.Missed).TakeLast(PrefetchedMax)];
                 if (hasReturned && attempt.IsReadOnly)
                     return result;
                 string[] keys = attempt.Keys;

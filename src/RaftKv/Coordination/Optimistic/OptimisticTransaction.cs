@@ -23,6 +23,10 @@ public sealed class OptimisticTransaction
 
     // The values that the previous attempt's failed commit returned. They are from this attempt's revision.
     private readonly Dictionary<string, KeyValue?> _known = [];
+
+    // The results of the reads that were made before the function ran. They take part in the commit only if the function repeats them.
+    private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetched = [];
+    private readonly List<(KeyRange Keys, bool KeysOnly)> _missed = [];
     private Task<long>? _revision;
     private bool _isOver;
 
@@ -30,7 +34,10 @@ public sealed class OptimisticTransaction
         (_store, _cancellationToken) = (store, cancellationToken);
 
     /// <summary>Whether the snapshot's revision was compacted, so that this attempt cannot continue.</summary>
-    internal bool IsCompacted { get; private set; }
+    internal bool IsCompacted => _missed.Count > 0;
+
+    /// <summary>The reads that failed because the snapshot no longer had their values. Valid after <see cref="End"/>.</summary>
+    internal IReadOnlyList<(KeyRange Keys, bool KeysOnly)> Missed => _missed;
 
     internal bool IsReadOnly => _writes.Count == 0;
 
@@ -107,6 +114,18 @@ public sealed class OptimisticTransaction
         }
     }
 
+    /// <summary>Begins the snapshot with these reads in one request, unless it has begun already.</summary>
+    internal async ValueTask PrefetchAsync(IReadOnlyList<(KeyRange Keys, bool KeysOnly)> reads)
+    {
+        if (reads.Count == 0 || _revision is not null)
+            return;
+        Operation[] ranges = [.. reads.Select(static read => Operation.Range(read.Keys, new RangeOptions { KeysOnly = read.KeysOnly }))];
+        TransactionResult found = await _store.TransactAsync(Transaction.Always(ranges), _cancellationToken).InPlace();
+        _revision = Task.FromResult(found.Revision);
+        foreach (((KeyRange keys, bool keysOnly), OperationResult result) in reads.Zip(found.Results))
+            _prefetched[(RangeReads.IdOf(keys), keysOnly)] = (RangeResult)result;
+    }
+
     /// <summary>Called when the function has returned. Later reads and writes throw.</summary>
     internal void End()
     {
@@ -136,6 +155,13 @@ public sealed class OptimisticTransaction
         {
             // A key was deleted from a range: see RangeReads.
             return new OptimisticTransaction(_store, _cancellationToken);
+        }
+        catch (InvalidRequestException many) when (many.Error == RequestError.TooManyOperations && _ranges.KeyCount > 0)
+        {
+            throw new InvalidRequestException(many.Error,
+                $"The transaction is too large to commit. It writes {_writes.Count} keys, and has read {_reads.Count} single keys and "
+                + $"{_ranges.KeyCount} keys in ranges ({string.Join(", ", _ranges.Names.Take(3))}). Ranges can contain about 4,000 keys, and fewer "
+                + $"with many other reads or writes. Read a smaller range, or keep the count in a key. {many.Message}");
         }
     }
 
@@ -168,6 +194,8 @@ public sealed class OptimisticTransaction
         lock (_lock)
         {
             RequireOpen();
+            if (_prefetched.Count > 0 && _prefetched.TryGetValue((RangeReads.IdOf(keys), keysOnly), out RangeResult? found))
+                return new ValueTask<RangeResult>(found);
             _revision ??= (first = new TaskCompletionSource<long>()).Task;
         }
         return first is null ? ReadAtAsync(keys, keysOnly, _revision) : ReadFirstAsync(keys, keysOnly, first);
@@ -199,7 +227,11 @@ public sealed class OptimisticTransaction
         }
         catch (CompactedException)
         {
-            IsCompacted = true;
+            lock (_lock)
+            {
+                if (!_isOver)
+                    _missed.Add((keys, keysOnly));
+            }
             throw;
         }
     }

@@ -22,9 +22,15 @@ internal sealed class RangeReads
     /// <summary>The ranges as text.</summary>
     public IEnumerable<string> Names => _ranges.Values.Select(static unchanged => unchanged.Keys.ToString());
 
+    /// <summary>The number of keys that were found in the ranges.</summary>
+    public int KeyCount => _keys.Count;
+
+    /// <summary>A text that is equal for equal ranges.</summary>
+    public static string IdOf(KeyRange range) => $"{Hex(range.Start)}-{(range.End is { } end ? Hex(end) : "end")}";
+
     public void Add(KeyRange range, long revision, IReadOnlyList<KeyValue> pairs, bool keysOnly)
     {
-        _ranges[$"{Hex(range.Start)}-{(range.End is { } end ? Hex(end) : "end")}"] = Compare.ModRevision(range).Less(revision + 1);
+        _ranges[IdOf(range)] = Compare.ModRevision(range).Less(revision + 1);
         foreach (KeyValue pair in pairs)
             _keys[Hex(pair.Key)] = keysOnly ? _keys.GetValueOrDefault(Hex(pair.Key), (pair, false)) : (pair, true);
     }
