@@ -3,6 +3,7 @@ using Grpc.Core.Interceptors;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Client.Tests;
 
@@ -24,6 +25,42 @@ public sealed class BurstTests(Homes homes)
         }));
 
         Assert.Equal(Enumerable.Range(0, 100), served);
+    }
+
+    [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
+    public async Task Participants_of_a_barrier_that_share_leases_all_pass(Home home)
+    {
+        await using RaftKvClient client = new($"{await homes.AddressAsync(home)}");
+        WaitOptions options = new() { TimeToLive = Homes.LeaseTime };
+
+        Task waiting = Task.WhenAll(Enumerable.Range(0, 149).Select(_ => client.Barriers.SignalAndWaitAsync("crowd", 150, options).AsTask()));
+        await Until.True(async () => await client.CountAsync(KeyRange.Prefix("crowd/")) == 149, "all but one have arrived");
+        RangeResult keys = await client.RangeAsync(KeyRange.Prefix("crowd/"));
+        Assert.InRange(keys.Items.DistinctBy(static pair => pair.Lease).Count(), 1, Admission.AdmittedMax + 2);
+        Assert.False(waiting.IsCompleted);
+
+        await Task.WhenAll(waiting, client.Barriers.SignalAndWaitAsync("crowd", 150, options).AsTask());
+    }
+
+    [Fact]
+    public async Task Few_of_the_candidates_of_an_election_and_of_the_callers_of_a_semaphore_have_a_key()
+    {
+        await using RaftKvClient client = new($"{await homes.AddressAsync(Home.Server)}");
+        WaitOptions options = new() { TimeToLive = Homes.LeaseTime };
+
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(async caller =>
+        {
+            await using (await client.Semaphores.AcquireAsync("slots", 3, options))
+                Assert.InRange(await client.CountAsync(KeyRange.Prefix("slots/")), 1, 3 + Admission.AdmittedMax);
+        }));
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(async caller =>
+        {
+            await foreach (Leadership _ in client.Elections.LeadAsync("candidates", default, options))
+            {
+                Assert.InRange(await client.CountAsync(KeyRange.Prefix("candidates/")), 1, 1 + Admission.AdmittedMax);
+                break;
+            }
+        }));
     }
 
     [Fact]

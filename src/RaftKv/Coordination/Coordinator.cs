@@ -18,7 +18,7 @@ internal sealed class Coordinator
         Locks = new Locks(time, Line);
         Semaphores = new Semaphores(time, Line);
         Elections = new Elections(store, time, Line);
-        Barriers = new Barriers(store, time, Line);
+        Barriers = new Barriers(store, time, leases, admission, Line);
         Counters = new Counters(store);
         Queues = new Queues(store, time, leases, Line);
         Services = new Services(store, time, Line);

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using RaftKv.Coordination;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
@@ -68,5 +69,37 @@ public sealed class BarrierTests
         Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (late.Error, late.Outcome));
         Assert.Equal(0, await member.Store.CountAsync(KeyRange.Prefix("b/")));
         await barriers.SignalAndWaitAsync("b", 1, hasty);
+    }
+
+    [Fact]
+    public async Task A_burst_shares_its_leases_and_its_watch_and_has_few_requests_in_flight()
+    {
+        const int Callers = 500;
+        await using OneMember member = await OneMember.OpenAsync();
+        ConcurrentBag<int> inFlight = [];
+        int count = 0;
+        Interposed store = new(member.Store)
+        {
+            Before = _ => Task.Run(() => inFlight.Add(Interlocked.Increment(ref count))),
+            After = _ => Task.FromResult(Interlocked.Decrement(ref count)),
+        };
+        Barriers barriers = new Coordinator(store, new ManualTime()).Barriers;
+        using CancellationTokenSource givesUp = new();
+        Task[] waiting = [.. Enumerable.Range(0, Callers - 1).Select(caller =>
+            barriers.SignalAndWaitAsync("b", Callers, LockTests.TenMinutes, caller == 100 ? givesUp.Token : default).AsTask())];
+        await LockTests.UntilInLineAsync(member.Store, "b", Callers - 1);
+
+        // The other users of its lease keep their keys.
+        await givesUp.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting[100]);
+        waiting[100] = member.Store.Barriers.SignalAndWaitAsync("b", Callers).AsTask();
+        await LockTests.UntilInLineAsync(member.Store, "b", Callers - 1);
+        Assert.DoesNotContain(waiting, static caller => caller.IsCompleted);
+        await Task.WhenAll([.. waiting, member.Store.Barriers.SignalAndWaitAsync("b", Callers).AsTask()]);
+
+        Assert.InRange(store.Calls.Count(static call => call == "Grant"), 1, Admission.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
+        Assert.Equal(1, store.Calls.Count(static call => call == "Watch"));
+        Assert.InRange(inFlight.Max(), 1, 2 * Admission.AdmittedMax);
+        await LockTests.UntilInLineAsync(member.Store, "b", 0);
     }
 }

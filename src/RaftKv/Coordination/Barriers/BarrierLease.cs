@@ -1,0 +1,66 @@
+using System.Globalization;
+
+namespace RaftKv.Coordination;
+
+/// <summary>The lease of one participant of a barrier, or of several participants of a burst.</summary>
+/// <remarks>
+/// Every release recognizes a participant's key by the lease ID at its end (<see cref="ContenderKey"/>). The keys of one lease therefore differ only
+/// in their number of leading zeros. No key is used twice, so a delayed write cannot affect another participant.
+/// </remarks>
+internal sealed class BarrierLease(LeasePool leases, TimeSpan timeToLive, int keysMax)
+{
+    private readonly Lock _lock = new();
+    private Task<HeldLease>? _granted;
+    private int _keys;
+    private int _users;
+    private bool _isEnded;
+
+    public bool IsShared => keysMax > 1;
+
+    public static string KeyOf(string name, HeldLease lease, int index) =>
+        $"{name}/{new string('0', index)}{lease.Id.ToString("x", CultureInfo.InvariantCulture)}";
+
+    /// <summary>Adds a user, and returns the index of its key. Returns null if the lease is full or has ended.</summary>
+    public int? TryJoin()
+    {
+        lock (_lock)
+        {
+            if (_isEnded || _keys == keysMax)
+                return null;
+            _users++;
+            return _keys++;
+        }
+    }
+
+    /// <summary>Removes a user. Returns true for the last one, which must call <see cref="RevokeAsync"/>.</summary>
+    public bool Leave()
+    {
+        lock (_lock)
+        {
+            if (--_users > 0)
+                return false;
+            _keys = keysMax;
+            return true;
+        }
+    }
+
+    /// <summary>Grants the lease at the first call.</summary>
+    public Task<HeldLease> GetAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+            return _granted ??= leases.TakeAsync(timeToLive, isNew: true, cancellationToken).AsTask();
+    }
+
+    /// <summary>Deletes the keys of all users. Those that are still waiting arrive again. A second call does nothing.</summary>
+    public async ValueTask RevokeAsync()
+    {
+        lock (_lock)
+        {
+            if (_isEnded)
+                return;
+            _isEnded = true;
+        }
+        if (_granted is { IsCompletedSuccessfully: true })
+            await leases.GiveUpAsync(await _granted.InPlace()).InPlace();
+    }
+}

@@ -1,0 +1,94 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Reads and opens a barrier for all participants of this process, with one request in flight and one watch.</summary>
+/// <param name="store">The store.</param>
+/// <param name="name">The barrier's name.</param>
+/// <param name="line">The participants' keys.</param>
+/// <param name="participants">The size of a group.</param>
+/// <param name="closed">Canceled when the last participant of this process has left.</param>
+internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueue line, int participants, CancellationToken closed)
+{
+    private readonly Lock _lock = new();
+    private TaskCompletionSource<State>? _next;
+    private bool _isChecking;
+    private Lazy<Task>? _changed;
+
+    /// <summary>Returns the result of a check that begins after this call.</summary>
+    public Task<State> CheckAsync()
+    {
+        Task<State> next;
+        bool wasChecking;
+        lock (_lock)
+        {
+            next = (_next ??= new TaskCompletionSource<State>()).Task;
+            (wasChecking, _isChecking) = (_isChecking, true);
+        }
+        if (!wasChecking)
+            _ = RunAsync();
+        return next;
+    }
+
+    private async Task RunAsync()
+    {
+        while (TakeNext() is { } next)
+        {
+            try
+            {
+                State state = await ReadAsync().InPlace();
+                InlineCompletion.Complete(store, () => next.SetResult(state));
+            }
+            catch (Exception failed)
+            {
+                InlineCompletion.Complete(store, () => next.SetException(failed));
+                // The participants may all have left, so that nobody else observes the exception.
+                _ = next.Task.Exception;
+            }
+        }
+    }
+
+    private TaskCompletionSource<State>? TakeNext()
+    {
+        lock (_lock)
+        {
+            TaskCompletionSource<State>? next = _next;
+            (_next, _isChecking) = (null, next is not null);
+            return next;
+        }
+    }
+
+    private async ValueTask<State> ReadAsync()
+    {
+        Transaction read = Transaction.Always(
+            Operation.Get(name), Operation.Range(BarrierMarker.FallbackKey(name)), Operation.Range(line.Keys, new RangeOptions { CountOnly = true }));
+        TransactionResult seen = await store.TransactAsync(read, closed).InPlace();
+        (KeyValue? primary, KeyValue? fallback) = (Single(seen.Results[0]), Single(seen.Results[1]));
+        BarrierMarker marker = new(name, primary, fallback);
+        // Only the last arrivals list the participants. The count is an upper bound, because it includes other keys under the name.
+        if (((RangeResult)seen.Results[2]).Count - (fallback is null ? 0 : 1) >= participants && await TryOpenAsync(marker).InPlace())
+            return new State(marker.Passed, Changed: null);
+        // A watch from an earlier check also reports every change after this one.
+        if (_changed is null or { IsValueCreated: true, Value.IsCompleted: true })
+            _changed = new Lazy<Task>(() => Changes.NextOfAnyAsync(store, marker.Keys, seen.Revision, closed).AsTask());
+        return new State(marker.Passed, _changed);
+    }
+
+    // Lets all complete groups of participants pass. Returns false if no group is complete.
+    private async ValueTask<bool> TryOpenAsync(BarrierMarker marker)
+    {
+        RangeOptions waiting = new() { SortBy = SortBy.CreateRevision, KeysOnly = true, CreateRevisionMin = marker.Passed + 1 };
+        RangeResult found = await store.RangeAsync(line.Keys, waiting, closed).InPlace();
+        List<KeyValue> present = await line.ContendersAsync(found, closed).InPlace();
+        int passing = present.Count / participants * participants;
+        if (passing > 0)
+            await marker.AdvanceAsync(store, line, present[passing - 1].CreateRevision, closed).InPlace();
+        return passing > 0;
+    }
+
+    private static KeyValue? Single(OperationResult read) => ((RangeResult)read).Items is [var pair] ? pair : null;
+
+    /// <param name="Passed">Participants with this create revision or an older one have passed.</param>
+    /// <param name="Changed">Completes when the marker may have changed. Null if it has changed already.</param>
+    internal sealed record State(long Passed, Lazy<Task>? Changed);
+}

@@ -1,0 +1,55 @@
+namespace RaftKv.Coordination;
+
+/// <summary>Distributed barriers. Participants wait until a given number of them has arrived, and then all continue.</summary>
+public sealed class Barriers
+{
+    private readonly IKeyValueStore _store;
+    private readonly TimeProvider _time;
+    private readonly Func<string, WaitQueue> _line;
+    private readonly LeasePool _leases;
+    private readonly Admission _admission;
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(string Name, int Participants), LocalBarrier> _local = [];
+
+    internal Barriers(IKeyValueStore store, TimeProvider time, LeasePool leases, Admission admission, Func<string, WaitQueue> line) =>
+        (_store, _time, _leases, _admission, _line) = (store, time, leases, admission, line);
+
+    /// <summary>Arrives at a barrier and waits for the other participants. The barrier can be reused afterward.</summary>
+    /// <param name="name">The barrier's name.</param>
+    /// <param name="participants">The number of participants to wait for. All callers must pass the same number.</param>
+    /// <param name="options">How long to wait, and how soon a crashed participant stops counting as arrived.</param>
+    /// <param name="cancellationToken">Cancels the wait. The caller then no longer counts as arrived.</param>
+    /// <exception cref="RaftKvException">
+    /// Too few participants arrived within <see cref="WaitOptions.WaitTimeout"/> (<see cref="RaftKvError.Timeout"/>), or the cluster is unavailable.
+    /// </exception>
+    /// <exception cref="InvalidRequestException">An argument is out of range.</exception>
+    public async ValueTask SignalAndWaitAsync(
+        string name, int participants, WaitOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        HoldRules.CheckCount(participants, nameof(participants));
+        WaitOptions how = options ?? WaitOptions.Default;
+        HoldRules.Check(how);
+        WaitDeadline deadline = new(_time, how.WaitTimeout);
+        LocalBarrier? barrier;
+        lock (_lock)
+        {
+            if (!_local.TryGetValue((name, participants), out barrier))
+                _local.Add((name, participants), barrier = new LocalBarrier(_store, _time, _leases, _admission, _line(name), name, participants));
+            barrier.Callers++;
+        }
+        try
+        {
+            for (bool hasPassed = false; !hasPassed;)
+                hasPassed = await barrier.TryPassAsync(how.TimeToLive, deadline, cancellationToken).InPlace();
+        }
+        finally
+        {
+            bool isLast;
+            lock (_lock)
+                isLast = --barrier.Callers == 0 && _local.Remove((name, participants));
+            if (isLast)
+                barrier.Close();
+        }
+    }
+}

@@ -1,0 +1,149 @@
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>This process's participants of one barrier.</summary>
+/// <remarks>
+/// Unlike the waiters of a lock, all participants need a key at once. So that a burst does not slow down other callers, they share their reads,
+/// their watch and their leases, and only a few of their writes are in flight at a time.
+/// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "Without a timer its source holds nothing.")]
+internal sealed class LocalBarrier
+{
+    /// <summary>How many participants of a burst share a lease.</summary>
+    public const int KeysPerLease = 64;
+
+    private readonly IKeyValueStore _store;
+    private readonly LeasePool _leases;
+    private readonly Admission _admission;
+    private readonly string _name;
+    private readonly BarrierMonitor _monitor;
+    private readonly WaitDeadline _endless;
+    private readonly CancellationTokenSource _closed = new();
+    private readonly Lock _lock = new();
+    private readonly Dictionary<TimeSpan, BarrierLease> _newest = [];
+
+    public LocalBarrier(IKeyValueStore store, TimeProvider time, LeasePool leases, Admission admission, WaitQueue line, string name, int participants)
+    {
+        (_store, _leases, _admission, _name) = (store, leases, admission, name);
+        _monitor = new BarrierMonitor(store, name, line, participants, _closed.Token);
+        _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>The number of calls in progress. <see cref="Barriers"/> changes it under its lock.</summary>
+    public int Callers { get; set; }
+
+    public void Close() => InlineCompletion.Complete(_store, _closed.Cancel);
+
+    /// <summary>Arrives, waits and leaves.</summary>
+    /// <returns>False if the lease was lost, for example during a process pause. The caller must then arrive again.</returns>
+    public async ValueTask<bool> TryPassAsync(TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        Arrival? arrival = await ArriveAsync(timeToLive, cancellationToken).InPlace();
+        if (arrival is null)
+            return false;
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, arrival.Held.Ended);
+        try
+        {
+            await WaitAsync(arrival.Revision, deadline, either.Token).InPlace();
+            return true;
+        }
+        catch (OperationCanceledException) when (either.IsCancellationRequested)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return false;
+        }
+        finally
+        {
+            await LeaveAsync(arrival).InPlace();
+        }
+    }
+
+    private async ValueTask<Arrival?> ArriveAsync(TimeSpan timeToLive, CancellationToken cancellationToken)
+    {
+        using Admission.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
+        await ticket.WaitAsync(_endless, cancellationToken).InPlace();
+        (BarrierLease lease, int index) = Join(timeToLive);
+        // Only a revocation settles a canceled write, and that would remove the other users of a shared lease too.
+        CancellationToken cancel = lease.IsShared ? CancellationToken.None : cancellationToken;
+        Arrival? arrival = null;
+        try
+        {
+            HeldLease held = await lease.GetAsync(cancel).InPlace();
+            string key = BarrierLease.KeyOf(_name, held, index);
+            Transaction put = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = held.Id }));
+            if (await _store.TryCommitAsync(put, cancel).InPlace() is { } written)
+                arrival = new Arrival(lease, held, key, written.Revision);
+        }
+        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        {
+            // The lease expired unnoticed, during a process pause.
+        }
+        catch (RaftKvException outage) when (outage.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
+        {
+            ticket.ReportOutage(outage);
+            throw;
+        }
+        finally
+        {
+            if (arrival is null)
+                await lease.RevokeAsync().InPlace();
+        }
+        return arrival;
+    }
+
+    private (BarrierLease Lease, int Index) Join(TimeSpan timeToLive)
+    {
+        lock (_lock)
+        {
+            if (_newest.GetValueOrDefault(timeToLive) is { } newest && newest.TryJoin() is { } index)
+                return (newest, index);
+            BarrierLease lease = _newest[timeToLive] = new BarrierLease(_leases, timeToLive, Callers > Admission.AdmittedMax ? KeysPerLease : 1);
+            return (lease, lease.TryJoin()!.Value);
+        }
+    }
+
+    private async ValueTask WaitAsync(long revision, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
+        for (bool isLate = false; ;)
+        {
+            BarrierMonitor.State state = await _monitor.CheckAsync().WaitAsync(cancellationToken).InPlace();
+            if (revision <= state.Passed)
+                return;
+            if (state.Changed is not { } changed)
+                continue;
+            if (isLate)
+                throw HoldRules.TooLate($"Too few participants reached the barrier '{_name}'", deadline.Timeout, isOwn: false);
+            // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
+            isLate = deadline.IsOver;
+            await deadline.UntilAsync(cancel => new ValueTask(changed.Value.WaitAsync(cancel)), cancellationToken).InPlace();
+        }
+    }
+
+    // Departures have their own queue, so that a participant that gives up does not stay counted while a burst arrives.
+    private async ValueTask LeaveAsync(Arrival arrival)
+    {
+        using Admission.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);
+        try
+        {
+            await ticket.WaitAsync(_endless, CancellationToken.None).InPlace();
+            if (!arrival.Held.Ended.IsCancellationRequested && !arrival.Lease.Leave())
+            {
+                Transaction leave = Transaction.When(Compare.ModRevision(arrival.Key).Equal(arrival.Revision)).Then(Operation.Delete(arrival.Key));
+                await _store.TryCommitAsync(leave).InPlace();
+                return;
+            }
+        }
+        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        {
+            // The key must not outlive the call, so its lease is revoked below, or expires.
+            if (failed is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } outage)
+                ticket.ReportOutage(outage);
+        }
+        await arrival.Lease.RevokeAsync().InPlace();
+    }
+
+    private sealed record Arrival(BarrierLease Lease, HeldLease Held, string Key, long Revision);
+}
