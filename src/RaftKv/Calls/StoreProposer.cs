@@ -114,8 +114,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
-                if (BeforeProposal?.Invoke(command, cancellationToken) is { IsCompletedSuccessfully: false } delay)
-                    await delay.InPlace();
+                if (BeforeProposal is { } delay)
+                    await delay(command, cancellationToken).InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
