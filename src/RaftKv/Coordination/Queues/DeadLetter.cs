@@ -20,6 +20,6 @@ public sealed class DeadLetter
     /// <summary>How often the item was delivered.</summary>
     public int Attempts { get; }
 
-    /// <summary>The reason that the last consumer gave, or a note that its attempt did not finish. Null if it gave the item back without one.</summary>
+    /// <summary>The last consumer's reason, or a note that its attempt did not finish. Null if it abandoned the item without one.</summary>
     public string? Reason { get; }
 }

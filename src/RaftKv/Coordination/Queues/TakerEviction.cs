@@ -23,7 +23,7 @@ internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, Ite
     private readonly Dictionary<string, Watchdog> _watchdogs = [];
     private readonly ConcurrentDictionary<string, Stall> _stalls = new();
 
-    /// <summary>Checks the queue in the background until the matching <see cref="EndWait"/>. All consumers of this process share the checks.</summary>
+    /// <summary>Checks the queue in the background until the matching <see cref="EndWait"/>. Local consumers share the checks.</summary>
     public void BeginWait(QueueKeys keys, WaitQueue takers)
     {
         lock (_lock)
