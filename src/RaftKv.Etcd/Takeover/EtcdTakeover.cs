@@ -79,6 +79,7 @@ public static class EtcdTakeover
         StoreRecovery.Found(options, [], load =>
         {
             new DatabaseReader(snapshot.Database, load).Read(null, revisionBump);
+            load.FinishRestore();
             LogPosition first = Position(1, 1);
             load.BeginUndecided(first);
             revision = load.Revision;

@@ -1,3 +1,4 @@
+using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
@@ -138,6 +139,9 @@ public sealed class StoreLoad : IDisposable
         Commit(at);
         _isUndecided = true;
     }
+
+    /// <inheritdoc cref="RestoredState.Finish"/>
+    internal void FinishRestore() => RestoredState.Finish(_batch);
 
     /// <summary>Makes the state durable.</summary>
     internal void Complete()

@@ -1,4 +1,5 @@
 using RaftKv.Coordination;
+using RaftKv.Housekeeping;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Records;
@@ -79,6 +80,39 @@ public sealed class RestoreTests
         Assert.NotNull(await restored.GetAsync("kept"));
         await restored.Leases.RevokeAsync(kept);
         Assert.Null(await restored.GetAsync("kept"));
+    }
+
+    [Theory]
+    [InlineData("file")]
+    [InlineData("folder")]
+    [InlineData("setting")]
+    public async Task No_way_to_restore_keeps_the_alarms_or_the_member_list_of_the_old_cluster(string way)
+    {
+        await using Site site = new();
+        string directory = site.NewDirectory();
+        await using (KeyValueStore first = await site.OpenAsync(null, directory: directory))
+        {
+            await first.PutAsync("key", "old");
+            await first.Records.ChangeAsync([new RecordChange { Name = "etcd/members" }]);
+            await first.Alarms.RaiseAsync(AlarmKind.NoSpace);
+        }
+        KeyValueStore store = await site.OpenAsync(site.Backup, directory: directory);
+        await Site.SavedAsync(store);
+        using MemoryStream file = new();
+        await store.BackupAsync(file);
+        Assert.Single(await store.Alarms.ListAsync());
+        (file.Position, directory) = (0, site.NewDirectory());
+
+        if (way == "file")
+            StoreRecovery.Restore(new KeyValueStoreOptions { DataDirectory = directory }, file);
+        else if (way == "folder")
+            RestorePoint.Find(site.Newest).Restore(new KeyValueStoreOptions { DataDirectory = directory });
+        KeyValueStore restored = await site.OpenAsync(null, way == "setting" ? site.Newest : null, directory);
+
+        Assert.Empty(await restored.Alarms.ListAsync());
+        Assert.Null(await restored.Records.GetAsync("etcd/members"));
+        await restored.PutAsync("key", "new");
+        Assert.Equal(2, (await restored.GetAsync("key"))!.Version);
     }
 
     [Fact]

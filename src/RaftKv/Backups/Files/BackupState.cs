@@ -55,10 +55,11 @@ internal sealed record BackupState
     public long SharedRevision { get; init; }
 
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
-    public static BackupState Read(MvccReadTransaction view)
+    public static BackupState Read(MvccReadTransaction view) => view.GetBlob(Blob.Span) is { } blob ? Decode(blob) : new BackupState();
+
+    /// <inheritdoc cref="Read"/>
+    public static BackupState Decode(byte[] blob)
     {
-        if (view.GetBlob(Blob.Span) is not { } blob)
-            return new BackupState();
         Records.StoreRecord record = StoredRecords.Read(RecordName, blob);
         WireReader reader = new(record.Value);
         bool isKnown = reader.Byte() == Format;

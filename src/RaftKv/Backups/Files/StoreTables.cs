@@ -13,6 +13,7 @@ internal static class StoreTables
     public const int PageRecords = 8;
 
     private const int PageLeases = 4096;
+    private const int PageDeletions = 64;
 
     /// <summary>Lists a page of blobs from one read view.</summary>
     public delegate IReadOnlyList<NamedBlob> Lister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
@@ -36,6 +37,16 @@ internal static class StoreTables
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
         batch.PutBlob(BlobNames.Record(name), StoredRecords.Write(value, BackupLoader.RecordVersion));
+
+    /// <summary>Deletes all blobs whose names begin with the prefix.</summary>
+    public static void Clear(MvccWriteTransaction batch, ReadOnlyMemory<byte> prefix)
+    {
+        while (batch.ListBlobs(prefix.Span, default, PageDeletions) is [_, ..] page)
+        {
+            foreach (NamedBlob blob in page)
+                batch.DeleteBlob(blob.Name.Span);
+        }
+    }
 
     public static long Digest(IEnumerable<ReadOnlyMemory<byte>> table)
     {

@@ -11,10 +11,6 @@ namespace RaftKv.Backups;
 internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHistory) : IDisposable
 {
     private const int BatchBytesMax = 8 << 20;
-    private const int PageBlobs = 64;
-
-    // This record describes the members of the old cluster, so the restore deletes it.
-    private const string MemberRecord = "etcd/members";
 
     // The first change file may repeat revisions that the full backup already contains.
     private readonly long _fullRevision = store.Revision;
@@ -44,17 +40,13 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         partial?.Complete(_batch);
     }
 
-    /// <summary>Deletes the old cluster's sessions, alarms and member list, and makes the state durable.</summary>
-    /// <param name="history">The ID of the old cluster's backup history. The new cluster derives its own from it.</param>
+    /// <summary>Makes the state durable.</summary>
+    /// <param name="history">The ID of the old cluster's backup history.</param>
     public void Complete(ulong history)
     {
         if (revision > _batch.Revision)
             _batch.SkipRevisions(revision - _batch.Revision);
-        Clear(BlobNames.Sessions);
-        Clear(BlobNames.Alarms);
-        ClockRecord.ForgetWallClocks(_batch);
-        _batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(MemberRecord)));
-        StoreTables.PutRecord(_batch, KeyRange.Bytes(BackupState.RecordName), new BackupState { History = history }.Encode().Span);
+        RestoredState.SetHistory(_batch, history);
         Commit();
         _batch.Dispose();
         store.Checkpoint();
@@ -74,22 +66,13 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     private void TakeTable(in BackupEntry entry)
     {
         if (entry.Kind == BackupEntryKind.Leases)
-            Clear(BlobNames.Leases);
+            StoreTables.Clear(_batch, BlobNames.Leases);
         else if (entry.Kind == BackupEntryKind.Records)
-            Clear(BlobNames.Record([]));
+            StoreTables.Clear(_batch, BlobNames.Record([]));
         else if (entry.Kind == BackupEntryKind.Lease)
             StoreTables.PutLease(_batch, entry.Lease, entry.TimeToLive);
         else if (entry.Kind == BackupEntryKind.Record)
             StoreTables.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
-    }
-
-    private void Clear(ReadOnlyMemory<byte> prefix)
-    {
-        while (_batch.ListBlobs(prefix.Span, default, PageBlobs) is [_, ..] page)
-        {
-            foreach (NamedBlob blob in page)
-                _batch.DeleteBlob(blob.Name.Span);
-        }
     }
 
     private void Commit()

@@ -125,6 +125,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
         using MvccStore store = new StateBuilder(place, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
+            RestoredState.Finish(batch);
             batch.Compact(batch.Revision);
             batch.Commit(store.Applied);
         }

@@ -40,7 +40,7 @@ internal static class RestoredDirectory
         }
     }
 
-    /// <summary>Bumps the revision, marks a single member's store as restored, and makes the store durable.</summary>
+    /// <summary>Finishes the state, bumps the revision, marks a single member's store as restored, and makes the store durable.</summary>
     /// <param name="store">The restored store.</param>
     /// <param name="options">The options that the member will be opened with.</param>
     /// <param name="skippedRevisions">The amount to add to the revision. 0 keeps the revision and the history.</param>
@@ -50,6 +50,7 @@ internal static class RestoredDirectory
         {
             using (MvccWriteTransaction batch = store.BeginWrite())
             {
+                RestoredState.Finish(batch);
                 if (skippedRevisions > 0)
                 {
                     batch.SkipRevisions(skippedRevisions);
