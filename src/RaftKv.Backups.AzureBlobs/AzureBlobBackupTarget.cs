@@ -31,8 +31,9 @@ public static class AzureBlobBackupTarget
     public static IBackupTarget Create(Uri url)
     {
         ArgumentNullException.ThrowIfNull(url);
-        // The default of five retries takes about as long as Backup:Timeout, which would hide the reason for a failure.
-        BlobClientOptions options = new() { Retry = { MaxRetries = 3 } };
+        // The default of five retries takes about as long as Backup:Timeout, which would hide the reason for a failure. The SDK's timeout
+        // covers a whole upload, which a slow link can exceed. The target has its own, which counts only the time without progress.
+        BlobClientOptions options = new() { Retry = { MaxRetries = 3, NetworkTimeout = Timeout.InfiniteTimeSpan } };
         if (url is { IsAbsoluteUri: true, Scheme: "azblob", Host.Length: > 0, IsDefaultPort: true, UserInfo: "", Query: "", Fragment: "" })
             return Create(Connect(url.Host, options), Uri.UnescapeDataString(url.AbsolutePath));
         if (url is not { IsAbsoluteUri: true, Scheme: "https" or "http", UserInfo: "", Fragment: "" }

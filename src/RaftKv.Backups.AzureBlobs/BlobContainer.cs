@@ -14,7 +14,8 @@ internal sealed class BlobContainer(BlobContainerClient container, string prefix
 
     protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
         "write to",
-        token => container.GetBlockBlobClient(key).UploadAsync(AsStream(content), new BlobUploadOptions { TransferValidation = Checksum }, token),
+        request => container.GetBlockBlobClient(key)
+            .UploadAsync(request.Body(content), new BlobUploadOptions { TransferValidation = Checksum }, request.Token),
         cancellationToken);
 
     // No cleanup is needed after a failure: uncommitted blocks are not listed, and the service discards them after a week.
@@ -27,24 +28,24 @@ internal sealed class BlobContainer(BlobContainerClient container, string prefix
         {
             // Block IDs are random, so that two uploads of the same name cannot commit each other's blocks.
             blocks.Add(Convert.ToBase64String(Guid.NewGuid().ToByteArray()));
-            await RequestAsync("write to", token => blob.StageBlockAsync(blocks[^1], AsStream(part), options, token), cancellationToken)
+            await RequestAsync("write to", request => blob.StageBlockAsync(blocks[^1], request.Body(part), options, request.Token), cancellationToken)
                 .ConfigureAwait(false);
         }
-        await RequestAsync("write to", token => blob.CommitBlockListAsync(blocks, new CommitBlockListOptions(), token), cancellationToken)
+        await RequestAsync("write to", request => blob.CommitBlockListAsync(blocks, new CommitBlockListOptions(), request.Token), cancellationToken)
             .ConfigureAwait(false);
     }
 
     protected override Task RemoveAsync(string key, CancellationToken cancellationToken) => RequestAsync(
         "delete from",
-        token => container.DeleteBlobIfExistsAsync(key, DeleteSnapshotsOption.IncludeSnapshots, cancellationToken: token),
+        request => container.DeleteBlobIfExistsAsync(key, DeleteSnapshotsOption.IncludeSnapshots, cancellationToken: request.Token),
         cancellationToken);
 
-    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken)
+    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
     {
         BlobDownloadOptions range = new() { Range = new HttpRange(offset, buffer.Length) };
         using BlobDownloadStreamingResult found =
-            await container.GetBlobClient(key).DownloadStreamingAsync(range, cancellationToken).ConfigureAwait(false);
-        return await ReceiveAsync(found.Content, found.Details.ContentRange, offset, buffer, cancellationToken).ConfigureAwait(false);
+            await container.GetBlobClient(key).DownloadStreamingAsync(range, request.Token).ConfigureAwait(false);
+        return await request.ReceiveAsync(found.Content, found.Details.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
     protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken)

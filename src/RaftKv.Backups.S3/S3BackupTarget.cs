@@ -5,6 +5,8 @@ using Amazon;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.SecurityToken;
+using Amazon.SSO;
+using Amazon.SSOOIDC;
 
 namespace RaftKv.Backups.S3;
 
@@ -28,24 +30,33 @@ public static class S3BackupTarget
 
     /// <summary>Creates a target from a URL. It sends no request yet.</summary>
     /// <param name="url">
-    /// <c>s3://bucket/prefix</c>, optionally with the query parameters <c>region</c> and <c>endpoint</c>. The SDK finds the credentials as usual,
-    /// unless the URL has them: <c>s3://key:secret@bucket/prefix</c>.
+    /// <c>s3://bucket/prefix</c>, optionally with the query parameters <c>region</c>, <c>endpoint</c> and <c>addressing</c> (<c>path</c> or
+    /// <c>virtual</c>). The SDK finds the credentials as usual, unless the URL has them: <c>s3://key:secret@bucket/prefix</c>.
     /// </param>
     /// <exception cref="ArgumentException">The URL has another form.</exception>
-    // The SDK creates these by reflection when it assumes a role.
+    // The SDK creates these by reflection when it assumes a role, or uses an SSO profile.
     [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceClient))]
     [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSecurityTokenServiceConfig))]
-    public static IBackupTarget Create(Uri url)
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOConfig))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOOIDCClient))]
+    [DynamicDependency(DynamicallyAccessedMemberTypes.PublicConstructors, typeof(AmazonSSOOIDCConfig))]
+    public static IBackupTarget Create(Uri url) => Create(url, null);
+
+    /// <summary>Creates a target from a URL. A factory replaces the SDK's HTTP client.</summary>
+    internal static IBackupTarget Create(Uri url, HttpClientFactory? http)
     {
         ArgumentNullException.ThrowIfNull(url);
         if (url is not { IsAbsoluteUri: true, Scheme: "s3", Host.Length: > 0, IsDefaultPort: true, Fragment: "" })
             throw new ArgumentException("Write s3://bucket/prefix. For another service than Amazon's, add ?endpoint=https://host:port.");
         NameValueCollection query = HttpUtility.ParseQueryString(url.Query);
-        if (query.AllKeys.Any(key => key is not ("region" or "endpoint") || query.GetValues(key) is not [{ Length: > 0 }]))
-            throw new ArgumentException("The URL's query may only set region and endpoint, each once.");
+        if (query.AllKeys.Any(key => key is not ("region" or "endpoint" or "addressing") || query.GetValues(key) is not [{ Length: > 0 }]))
+            throw new ArgumentException("The URL's query may only set region, endpoint and addressing, each once.");
         (string? region, string? endpoint) = (query["region"], query["endpoint"]);
         if (endpoint is not null && !(Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? service) && service.Scheme is "http" or "https"))
             throw new ArgumentException("The URL's endpoint must begin with https:// or http://.");
+        if (query["addressing"] is not (null or "path" or "virtual"))
+            throw new ArgumentException("The URL's addressing must be path or virtual.");
         BasicAWSCredentials? keys = url.UserInfo.Split(':', 2) switch
         {
             [""] => null,
@@ -53,21 +64,23 @@ public static class S3BackupTarget
             _ => throw new ArgumentException("Write keys as s3://key:secret@bucket, or leave them out to use the SDK's credentials."),
         };
         // Creating a client may query the instance's metadata, and fail. That must not delay or prevent the store's start.
-        Lazy<IAmazonS3> client = new(() => Connect(region, endpoint, keys), LazyThreadSafetyMode.PublicationOnly);
+        Lazy<IAmazonS3> client = new(() => Connect(region, endpoint, query["addressing"], keys, http), LazyThreadSafetyMode.PublicationOnly);
         return new S3Bucket(client, url.Host, Uri.UnescapeDataString(url.AbsolutePath));
     }
 
-    private static AmazonS3Client Connect(string? region, string? endpoint, AWSCredentials? keys)
+    private static AmazonS3Client Connect(string? region, string? endpoint, string? addressing, AWSCredentials? keys, HttpClientFactory? http)
     {
         // Uploads carry Content-MD5, which compatible services understand too, unlike the SDK's trailing checksums.
         AmazonS3Config config = new()
         {
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
+            ForcePathStyle = addressing == "path",
+            HttpClientFactory = http,
         };
         // The SDK's own settings, such as AWS_ENDPOINT_URL_S3, may name an endpoint too.
         if ((endpoint ?? config.ServiceURL) is { Length: > 0 } service)
-            (config.ServiceURL, config.ForcePathStyle, config.AuthenticationRegion) = (service, true, region);
+            (config.ServiceURL, config.ForcePathStyle, config.AuthenticationRegion) = (service, addressing != "virtual", region);
         else if (region is not null)
             config.RegionEndpoint = RegionEndpoint.GetBySystemName(region);
         else if (config.RegionEndpoint is null)

@@ -11,34 +11,33 @@ internal sealed class S3Bucket(Lazy<IAmazonS3> client, string bucket, string pre
 {
     private static readonly TimeSpan AbortTimeMax = TimeSpan.FromSeconds(5);
 
-    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken)
-    {
-        PutObjectRequest put = new()
-        {
-            BucketName = bucket, Key = key, InputStream = AsStream(content), MD5Digest = Digest(content), UseChunkEncoding = false,
-        };
-        return RequestAsync("write to", token => client.Value.PutObjectAsync(put, token), cancellationToken);
-    }
+    protected override Task PutAsync(string key, ArraySegment<byte> content, CancellationToken cancellationToken) => RequestAsync(
+        "write to",
+        request => client.Value.PutObjectAsync(
+            new() { BucketName = bucket, Key = key, InputStream = request.Body(content), MD5Digest = Digest(content), UseChunkEncoding = false },
+            request.Token),
+        cancellationToken);
 
     protected override async Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
     {
-        string upload = (await RequestAsync("write to", token => client.Value.InitiateMultipartUploadAsync(bucket, key, token), cancellationToken)
-            .ConfigureAwait(false)).UploadId;
+        string upload = (await RequestAsync(
+            "write to", request => client.Value.InitiateMultipartUploadAsync(bucket, key, request.Token), cancellationToken).ConfigureAwait(false)).UploadId;
         try
         {
             CompleteMultipartUploadRequest complete = new() { BucketName = bucket, Key = key, UploadId = upload, PartETags = [] };
             foreach ((int index, ArraySegment<byte> content) in parts.Index())
             {
-                UploadPartRequest part = new()
+                UploadPartRequest Part(Stream body) => new()
                 {
                     BucketName = bucket, Key = key, UploadId = upload, PartNumber = index + 1,
-                    InputStream = AsStream(content), MD5Digest = Digest(content), UseChunkEncoding = false,
+                    InputStream = body, MD5Digest = Digest(content), UseChunkEncoding = false,
                 };
-                UploadPartResponse stored =
-                    await RequestAsync("write to", token => client.Value.UploadPartAsync(part, token), cancellationToken).ConfigureAwait(false);
+                UploadPartResponse stored = await RequestAsync(
+                    "write to", request => client.Value.UploadPartAsync(Part(request.Body(content)), request.Token), cancellationToken)
+                    .ConfigureAwait(false);
                 complete.PartETags.Add(new PartETag(index + 1, stored.ETag));
             }
-            await RequestAsync("write to", token => client.Value.CompleteMultipartUploadAsync(complete, token), cancellationToken)
+            await RequestAsync("write to", request => client.Value.CompleteMultipartUploadAsync(complete, request.Token), cancellationToken)
                 .ConfigureAwait(false);
         }
         catch
@@ -52,13 +51,13 @@ internal sealed class S3Bucket(Lazy<IAmazonS3> client, string bucket, string pre
     }
 
     protected override Task RemoveAsync(string key, CancellationToken cancellationToken) =>
-        RequestAsync("delete from", token => client.Value.DeleteObjectAsync(bucket, key, token), cancellationToken);
+        RequestAsync("delete from", request => client.Value.DeleteObjectAsync(bucket, key, request.Token), cancellationToken);
 
-    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, CancellationToken cancellationToken)
+    protected override async Task<long> GetRangeAsync(string key, long offset, Memory<byte> buffer, BucketRequest request)
     {
         GetObjectRequest get = new() { BucketName = bucket, Key = key, ByteRange = new ByteRange(offset, offset + buffer.Length - 1) };
-        using GetObjectResponse found = await client.Value.GetObjectAsync(get, cancellationToken).ConfigureAwait(false);
-        return await ReceiveAsync(found.ResponseStream, found.ContentRange, offset, buffer, cancellationToken).ConfigureAwait(false);
+        using GetObjectResponse found = await client.Value.GetObjectAsync(get, request.Token).ConfigureAwait(false);
+        return await request.ReceiveAsync(found.ResponseStream, found.ContentRange, offset, buffer).ConfigureAwait(false);
     }
 
     protected override async Task<(IEnumerable<string> Keys, string? Next)> ListPageAsync(string? page, CancellationToken cancellationToken)

@@ -10,7 +10,7 @@ public sealed class BackupReport
     /// <summary>The revisions that can be restored from the intact files, oldest first.</summary>
     public IReadOnlyList<BackupRange> Ranges { get; }
 
-    /// <summary>One message for each file that is truncated, damaged or missing.</summary>
+    /// <summary>One message for each file that is truncated, damaged, archived or missing.</summary>
     public IReadOnlyList<string> Defects { get; }
 
     /// <summary>Reads every backup file and verifies its checksums. The call blocks until it is done.</summary>
@@ -21,16 +21,20 @@ public sealed class BackupReport
     public static BackupReport Examine(RestoreOptions options, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        BackupPlace place = new(BackupPlace.TargetOf(options.Folder, options.Target), cancellationToken);
+        return Examine(new BackupPlace(BackupPlace.TargetOf(options.Folder, options.Target), TimeProvider.System, null, cancellationToken), progress);
+    }
+
+    internal static BackupReport Examine(BackupPlace place, Action<long, long>? progress)
+    {
         IReadOnlyList<BackupHistory> histories = new BackupCatalog(place).Histories;
         (long done, long total) = (0, histories.Sum(static history => history.Fulls.Count + history.Changes.Count));
         (List<BackupRange> ranges, List<string> defects) = ([], []);
         foreach (BackupHistory history in histories)
         {
             List<BackupName> sound = [];
-            foreach (BackupName file in history.Fulls.Concat(history.Changes))
+            foreach ((BackupName file, IEnumerable<ReadOnlyMemory<byte>> content) in place.ReadAll([.. history.Fulls, .. history.Changes]))
             {
-                if (Defect(place, file) is { } defect)
+                if (Defect(content) is { } defect)
                     defects.Add($"{file}: {defect.TrimEnd('.')}.");
                 else
                     sound.Add(file);
@@ -49,11 +53,11 @@ public sealed class BackupReport
         return new BackupReport(ranges, defects);
     }
 
-    private static string? Defect(BackupPlace place, BackupName file)
+    private static string? Defect(IEnumerable<ReadOnlyMemory<byte>> content)
     {
         try
         {
-            return place.Read(file).Sum(static piece => (long)piece.Length) > 0 ? null : "it is empty";
+            return content.Sum(static piece => (long)piece.Length) > 0 ? null : "it is empty";
         }
         catch (Exception e) when (StateBuilder.IsOfFile(e))
         {

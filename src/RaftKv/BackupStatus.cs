@@ -21,15 +21,19 @@ public sealed class BackupStatus
     /// </summary>
     public required bool IsOverdue { get; init; }
 
-    /// <summary>Why the last backup failed, or null if it succeeded.</summary>
+    /// <summary>Why the last backup failed or cannot be restored, or null if it is good.</summary>
     public string? Failure { get; init; }
 
     /// <summary>When the last backup failed.</summary>
     public DateTimeOffset? FailedAt { get; init; }
 
+    /// <summary>Why old backup files cannot be deleted, or null. Only the leader reports it. Saving and restoring are not affected.</summary>
+    public string? PruningFailure { get; init; }
+
     /// <summary>Describes the status in a sentence.</summary>
     public override string ToString() => (LastGood is null
         ? "There is no backup yet."
         : string.Create(CultureInfo.InvariantCulture, $"The last good backup, of revision {Revision}, is {Age.TotalSeconds:F0} s old."))
-        + (Failure is null ? "" : $" Saving fails: {Failure}");
+        + (Failure is null ? "" : $" Saving fails: {Failure}")
+        + (PruningFailure is null ? "" : $" Deleting old files fails: {PruningFailure}");
 }

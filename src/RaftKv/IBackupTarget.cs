@@ -2,8 +2,9 @@ namespace RaftKv;
 
 /// <summary>Stores backups somewhere other than a folder, such as a bucket. A target holds named files, and each file is written once.</summary>
 /// <remarks>
-/// Calls can be concurrent, and may block their thread. Any exception fails the current backup, which is retried later. A file name has up to 128
-/// ASCII letters, digits, dots and hyphens.
+/// Calls can be concurrent, and may block their thread. Any exception fails the current backup, which is retried later. A restore retries a failed
+/// call or read for five minutes, unless the exception is one that a retry cannot fix, such as <see cref="UnauthorizedAccessException"/>. A file name
+/// has up to 128 ASCII letters, digits, dots and hyphens.
 /// </remarks>
 public interface IBackupTarget
 {
@@ -17,6 +18,7 @@ public interface IBackupTarget
     /// <param name="name">The file name.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="FileNotFoundException">The file does not exist.</exception>
+    /// <exception cref="InvalidDataException">The file exists but is unusable, for example because it was moved to an archive tier.</exception>
     Task<Stream> OpenAsync(string name, CancellationToken cancellationToken);
 
     /// <summary>Lists the names of all files, in any order. Files that are not backups are ignored.</summary>

@@ -6,7 +6,8 @@ namespace RaftKv;
 
 /// <summary>A state in the backups that <see cref="BackupOptions"/> saved. Use it to create the data directories of a new cluster.</summary>
 /// <remarks>
-/// The methods block on the disk and the target. To restore automatically during bootstrap, use <see cref="KeyValueStoreOptions.Restore"/>.
+/// The methods block on the disk and the target, and retry a failing request for five minutes.
+/// To restore automatically during bootstrap, use <see cref="KeyValueStoreOptions.Restore"/>.
 /// </remarks>
 public sealed class RestorePoint
 {
@@ -24,6 +25,9 @@ public sealed class RestorePoint
     /// <inheritdoc cref="BackupRange.History"/>
     public string History => BackupName.Describe(_plan.History.Id);
 
+    /// <summary>Explains why a newer backup history was skipped, or is null. That happens if its first full backup was never completed.</summary>
+    public string? Warning => _plan.Warning;
+
     /// <summary>The backup file that contains the state.</summary>
     internal BackupName File => _plan.Last;
 
@@ -32,15 +36,15 @@ public sealed class RestorePoint
     /// <param name="cancellationToken">Cancels this call, and later calls on the result.</param>
     /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous. The message lists the alternatives.</exception>
     public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default) =>
-        Find(options, TimeProvider.System.GetUtcNow(), cancellationToken);
+        Find(options, TimeProvider.System, null, cancellationToken);
 
-    internal static RestorePoint Find(RestoreOptions options, DateTimeOffset now, CancellationToken cancellationToken)
+    internal static RestorePoint Find(RestoreOptions options, TimeProvider time, RestoreReporter? reporter, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
             throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-        BackupPlace place = new(BackupPlace.TargetOf(options.Folder, options.Target), cancellationToken);
-        return new RestorePoint(place, new BackupCatalog(place).Choose(options, now));
+        BackupPlace place = new(BackupPlace.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken);
+        return new RestorePoint(place, new BackupCatalog(place).Choose(options, time.GetUtcNow()));
     }
 
     /// <summary>

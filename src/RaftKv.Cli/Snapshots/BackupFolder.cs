@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Globalization;
 using System.Net;
 using System.Text.Json.Nodes;
+using RaftKv.Backups;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
@@ -31,7 +32,8 @@ internal sealed class BackupFolder
     public static void Examine(string folder, string format, ToolOutput output, CancellationToken cancellationToken)
     {
         BackupReport report = BackupReport.Examine(
-            new RestoreOptions { Folder = folder }, (done, total) => output.Progress("checking", done, total), cancellationToken);
+            BackupSource.Reader(BackupPlace.TargetOf(folder, null), output, cancellationToken),
+            (done, total) => output.Progress("checking", done, total));
         JsonObject found = new()
         {
             ["restorable"] = new JsonArray([.. report.Ranges.Select(range => new JsonObject
@@ -53,7 +55,7 @@ internal sealed class BackupFolder
     }
 
     public static string? Describe(RestorePoint? point) =>
-        point is null ? null : $"The content is that of revision {point.Revision}, saved at {Text(point.Time)}.";
+        point is null ? null : $"The content is that of revision {point.Revision}, saved at {Text(point.Time)}. {point.Warning}".TrimEnd();
 
     /// <summary>
     /// Refuses to restore only one of several members. The folder may change before the next one is restored, so their states could differ.
@@ -104,7 +106,7 @@ internal sealed class BackupFolder
     }
 
     /// <summary>Finds the restore point that the options select. Returns null if the source is a file.</summary>
-    public RestorePoint? Find(ParseResult parsed, BackupSource source, CancellationToken cancellationToken)
+    public RestorePoint? Find(ParseResult parsed, BackupSource source, ToolOutput output, CancellationToken cancellationToken)
     {
         if (!source.IsFolder)
         {
@@ -123,7 +125,7 @@ internal sealed class BackupFolder
             Time = BackupFlags.Time(_time.Name, parsed.GetValue(_time)),
             History = parsed.GetValue(_history),
         };
-        return RestorePoint.Find(options, cancellationToken);
+        return RestorePoint.Find(options, TimeProvider.System, BackupSource.Reporter(output), cancellationToken);
     }
 
     private static string Text(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);

@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Cli.Settings;
+using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Snapshots;
 
@@ -12,7 +13,7 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
     public bool IsFolder => isFolder;
 
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
-    public static async Task<BackupSource> OpenAsync(string given, CancellationToken cancellationToken)
+    public static BackupSource Open(string given, ToolOutput output, CancellationToken cancellationToken)
     {
         if (!BucketUrl.Is(given))
         {
@@ -22,14 +23,14 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
             return new BackupSource(given, isFolder: false);
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
-        if (BucketFile.Of(given) is not { } file || (await BucketUrl.Open(given).ListAsync(cancellationToken)).Count > 0)
+        if (BucketFile.Of(given) is not { } file || Reader(BucketUrl.Open(given), output, cancellationToken).List().Count > 0)
             return new BackupSource(given, isFolder: true);
         RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
         DirectoryInfo download = Directory.CreateTempSubdirectory("raftkv-download-");
         try
         {
             string path = Path.Combine(download.FullName, "snapshot");
-            await file.DownloadAsync(path, cancellationToken);
+            file.Download(Reader(file.Folder, output, cancellationToken), path);
             return new BackupSource(path, isFolder: false, download);
         }
         catch
@@ -38,6 +39,12 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
             throw;
         }
     }
+
+    /// <summary>Reports the progress and the retries of a restore on the error stream.</summary>
+    public static RestoreReporter Reporter(ToolOutput output) => new(TimeProvider.System, step => output.Note($"The restore {step}."), output.Note);
+
+    public static BackupPlace Reader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
+        new(target, TimeProvider.System, Reporter(output), cancellationToken);
 
     public void Dispose() => download?.Delete(recursive: true);
 

@@ -37,13 +37,16 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     }
 
     /// <exception cref="IOException">There is no such file, or it cannot be read.</exception>
-    public async Task DownloadAsync(string path, CancellationToken cancellationToken)
+    public void Download(BackupPlace folder, string path)
     {
         try
         {
-            await using Stream content = await Folder.OpenAsync(Name, cancellationToken);
-            await using FileStream copy = PrivateFiles.Create(path);
-            await content.CopyToAsync(copy, cancellationToken);
+            using FileStream copy = PrivateFiles.Create(path);
+            folder.Copy(Name, copy);
+        }
+        catch (InvalidDataException unusable)
+        {
+            throw new IOException($"{this} cannot be read: {unusable.Message}", unusable);
         }
         catch (FileNotFoundException)
         {

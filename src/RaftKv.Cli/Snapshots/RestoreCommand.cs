@@ -84,10 +84,10 @@ internal sealed class RestoreCommand(ToolOutput output)
         command.SetAction(async (parsed, cancellationToken) =>
         {
             RequireFittingFlags(parsed);
-            using BackupSource source = await BackupSource.OpenAsync(parsed.GetValue(_file)!, cancellationToken);
+            using BackupSource source = BackupSource.Open(parsed.GetValue(_file)!, output, cancellationToken);
             if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
-            RestorePoint? point = _backups.Find(parsed, source, cancellationToken);
+            RestorePoint? point = _backups.Find(parsed, source, output, cancellationToken);
             (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, source.Place, point)
                 : point is not null ? ForServers(parsed, point)
                 : (await ForServersAsync(parsed, source.Place, cancellationToken), null);

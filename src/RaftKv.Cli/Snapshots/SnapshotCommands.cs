@@ -65,9 +65,9 @@ internal static class SnapshotCommands
         Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
         Option<string> format = ToolOutput.Format();
         Command command = new("status", "summarize a snapshot or a backup") { file, format };
-        command.SetAction(async (parsed, cancellationToken) =>
+        command.SetAction((parsed, cancellationToken) => Task.Run(() =>
         {
-            using BackupSource source = await BackupSource.OpenAsync(parsed.GetValue(file)!, cancellationToken).ConfigureAwait(false);
+            using BackupSource source = BackupSource.Open(parsed.GetValue(file)!, output, cancellationToken);
             if (source.IsFolder)
             {
                 BackupFolder.Examine(source.Place, parsed.GetValue(format)!, output, cancellationToken);
@@ -93,7 +93,7 @@ internal static class SnapshotCommands
             }
             output.WriteLine(string.Create(
                 CultureInfo.InvariantCulture, $"{status.Hash:x}, {status.Revision}, {status.TotalKeys}, {status.TotalBytes}"));
-        });
+        }, cancellationToken));
         return command;
     }
 

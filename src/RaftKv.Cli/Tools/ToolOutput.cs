@@ -112,6 +112,9 @@ internal sealed class ToolOutput(TextWriter output, TextWriter errors)
             errors.WriteLine($"waiting: {TerminalText.Escape(_awaited = reason)}");
     }
 
+    /// <summary>Writes a line to the error stream, below any unfinished line of progress.</summary>
+    public void Note(string line) => errors.WriteLine($"{(_told is >= 0 and < Percent ? "\n" : "")}{TerminalText.Escape(line)}");
+
     /// <summary>Shows progress on a terminal.</summary>
     public void Progress(string what, long done, long total)
     {

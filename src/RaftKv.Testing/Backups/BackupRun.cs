@@ -15,6 +15,7 @@ namespace RaftKv.Testing.Backups;
 /// <code>
 /// on seeks|streams        members save backups, to a target whose streams can seek or not
 /// target fault millis     see SimulatedTarget.Fault
+/// archive                 the target archives all full backups
 /// clock hours millis      the member's wall clock is wrong
 /// check, drill            see RestoreCheck and RecoveryStory.Drill
 /// user, cache, ...        see BackupActions
@@ -22,7 +23,7 @@ namespace RaftKv.Testing.Backups;
 /// </remarks>
 internal sealed class BackupRun
 {
-    private static readonly string[] TargetFaults = ["refuses", "hangs", "drops", "garbles"];
+    private static readonly string[] TargetFaults = ["refuses", "hangs", "drops", "garbles", "throttles", "locks", "interrupts"];
     private static readonly int[] ClockErrorHours = [2, 60 * 24, -2, -60 * 24];
 
     private readonly Workload _workload;
@@ -35,7 +36,8 @@ internal sealed class BackupRun
     {
         (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
         DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        Site = new BackupSite(workload.Cluster, new SimulatedTarget { CanSeek = canSeek }, new StateLedger(null, sessionsMax), start)
+        SimulatedTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek };
+        Site = new BackupSite(workload.Cluster, target, new StateLedger(null, sessionsMax), start)
         {
             IsTrusted = node => workload.Trust(node).IsGiven,
         };
@@ -61,11 +63,12 @@ internal sealed class BackupRun
         double Sometimes(double perSecond) => random.Chance(0.5) ? perSecond * random.NextDouble() : 0;
 
         Add(2 + (8 * random.NextDouble()), () => $"backup {BackupActions.Draw(random)}");
-        Add(Sometimes(0.6), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
+        Add(Sometimes(1), () => $"backup target {TargetFaults[random.Next(TargetFaults.Length)]} {100 + random.Next(1500)}");
         Add(Sometimes(1), () => $"backup clock {ClockErrorHours[random.Next(ClockErrorHours.Length)]} {100 + random.Next(1000)}");
         Add(Sometimes(2), () => $"compact {0}");
         Add(Sometimes(0.1), () => $"backup {"drill"}");
         Add(0.1, () => $"backup {"check"}");
+        Add(Sometimes(0.05), () => $"backup {"archive"}");
         return scenario.With([.. steps.OrderBy(static step => step.AtMicros)]);
     }
 
@@ -80,6 +83,10 @@ internal sealed class BackupRun
             case ["clock", var hours, var millis]:
                 Site.ClockErrors[node.Id] = TimeSpan.FromHours(int.Parse(hours, CultureInfo.InvariantCulture));
                 End(millis, () => Site.ClockErrors.Remove(node.Id));
+                break;
+            case ["archive"]:
+                foreach (SavedFile full in Site.Target.Files.Values.Where(static file => file.Name is { IsFull: true }))
+                    Site.Target.Archive(full);
                 break;
             case ["check"]:
                 new RestoreCheck(Site, random).CheckAll(samples: 1);
@@ -111,7 +118,8 @@ internal sealed class BackupRun
         try
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
-            return _faults == 0 && BackupState.Read(view) is { Full: not null, Failure: null } state && state.GoodRevision == view.Revision;
+            return _faults == 0 && BackupState.Read(view) is { Full: { } full, Failure: null } state && state.GoodRevision == view.Revision
+                && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
         }
         catch (StorageException)
         {

@@ -1,3 +1,4 @@
+using RaftKv.Backups;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
 
@@ -12,6 +13,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
 {
     private const int Steps = 5;
     private const int RepairSavesMax = 4;
+    private const int PruningSavesMax = 60;
 
     private static readonly string Name = new KeyValueStoreOptions().ClusterId;
 
@@ -28,7 +30,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         RestoreCheck check = new(production, random);
         if (production.Target is not { IsDistorted: false, IsDamaged: false, Fault: null } || check.Own is not { } own)
             return;
-        if (BackupReport.Examine(own).Ranges.LastOrDefault(range => range.History == own.History) is not { } range)
+        if (check.Examine().Ranges.LastOrDefault(range => range.History == own.History) is not { } range)
             return;
         RestorePoint point = check.Find(own with { Revision = range.LastRevision });
         using (RestoredCluster drill = RestoredCluster.FromPoint("drill", point, production, random))
@@ -50,6 +52,8 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
             Live.Save();
             Check.CheckNewest(_hasRival);
         }
+        if (random.Chance(0.1))
+            LockOneFile();
         Check.CheckAll(samples: 2);
         Check.CheckWindow(share: 0.5);
         if (!Live.HasDrawnId && Live.Store.History.ReadBound() == 0)
@@ -62,6 +66,8 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
     {
         RestoreCheck check = Check;
         RestorePoint point = check.Find(options);
+        if (!_hasRival && random.Chance(0.3))
+            LoseBeforeFirstFullBackup(point);
         if (random.Chance(0.7) || point.Revision == 1)
         {
             _live = RestoredCluster.FromPoint(Name, point, lost, random);
@@ -75,6 +81,37 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         if (areObjectsSound)
             Live.Await(Live.Tally.ExecuteAsync(Tally.Increment).AsTask());
         Live.Save();
+    }
+
+    // A restored cluster saves changes, and is lost before it has a full backup. The history that it came from must remain the one to restore.
+    private void LoseBeforeFirstFullBackup(RestorePoint point)
+    {
+        lost.Target.Fault = "interrupts";
+        using (RestoredCluster brief = RestoredCluster.FromPoint(Name, point, lost, random))
+        {
+            KeyValueStore store = brief.Store;
+            brief.Site.Cluster.RunUntil(() => store.BackupStatus!.Failure is not null);
+        }
+        lost.Target.Fault = null;
+        BackupName found = Check.Find(new RestoreOptions { Target = lost.Target }).File;
+        if (found != point.File)
+            throw new SimulationException($"Restore: {found} is chosen instead of {point.File}, although its history is unfinished.");
+    }
+
+    // The target refuses to delete one file. All older files must still be deleted, and only the deletion may be reported as failing.
+    private void LockOneFile()
+    {
+        BackupName newest = Check.Find(Check.Own!).File;
+        SavedFile locked = lost.Target.Files[newest];
+        SavedFile[] others = [.. lost.Target.Files.Values.Where(file => file != locked && file.Name?.History == newest.History)];
+        locked.IsLocked = true;
+        for (int saves = 0; Live.Store.BackupStatus!.PruningFailure is null || others.Any(lost.Target.Files.ContainsValue); saves++)
+        {
+            if (saves == PruningSavesMax)
+                throw new SimulationException($"Restore: the refusal to delete {newest} is not reported, or keeps other files from being deleted.");
+            Put();
+            Live.Save();
+        }
     }
 
     private void Take(int step)
@@ -153,14 +190,16 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         Live.Restart();
     }
 
-    // The leader must notice that a file needed for the newest state is missing or truncated, and take a full backup.
+    // The leader must notice that a file needed for the newest state is missing, archived or truncated, and take a full backup.
     private void Damage()
     {
         Live.Save();
         SimulatedTarget target = lost.Target;
         string name = Check.Find(Check.Own!).File;
         target.IsDamaged = true;
-        if (random.Chance(0.5))
+        if (random.Chance(0.3))
+            target.Archive(target.Files[name]);
+        else if (random.Chance(0.5))
             target.Files.Remove(name);
         else
             target.Files[name].Bytes = target.Files[name].Bytes[..^9];

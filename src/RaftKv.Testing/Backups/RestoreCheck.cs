@@ -31,7 +31,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         SavedFile? garbled = Target.Written.Find(file => file.IsGarbled && IsRecorded(file));
         Require(garbled is null, $"{garbled?.Name} was reported as saved, but the target has garbled it.");
         CheckNewest(mayBeAmbiguous: true);
-        BackupRange[] ranges = [.. BackupReport.Examine(own).Ranges.Where(range => range.History == own.History)];
+        BackupRange[] ranges = [.. Examine().Ranges.Where(range => range.History == own.History)];
         SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
         // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as an interval.
         CheckWindow(share: 0.25);
@@ -56,7 +56,10 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
             RestorePoint point = Find(new RestoreOptions { Target = Target });
             SavedFile file = FileOf(point);
             Require(file.Ledger == site.Ledger || file == newest, $"The newest state is {file.Name}, which this cluster has not saved.");
-            Require(file.Index >= newest.Index, $"The newest state is {file.Name}, although {newest.Name} was saved later.");
+            bool isUnfinished = !Target.Files.Values.Any(other => other.Name is { IsFull: true } full && full.History == newest.Name!.History);
+            Require(
+                file.Index >= newest.Index || (isUnfinished && point.Warning is not null),
+                $"The newest state is {file.Name}, although {newest.Name} was saved later.");
             Compare(point);
         }
         catch (RaftKvException refusal)
@@ -75,7 +78,9 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         Require(gone is null, $"{gone?.Name} was deleted {(gone?.DeletedAt - gone?.Time)?.TotalSeconds} s after it was saved.");
     }
 
-    public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, site.Now, default);
+    public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, new InstantScheduler(site.Now, random), null, default);
+
+    public BackupReport Examine() => BackupReport.Examine(new BackupPlace(Target, new InstantScheduler(site.Now, random), null, default), null);
 
     /// <summary>Compares a restored store with the state that the cluster had.</summary>
     public void Compare(RestorePoint point, MvccStore restored)
@@ -150,7 +155,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         {
             point = Find(options);
             Require(point.Revision == options.Revision, $"Revision {options.Revision} was asked for, and {point.Revision} is restored.");
-            SavedFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file));
+            SavedFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file) && !file.IsOutdated);
             Require(Target.IsDamaged || !(FileOf(point).Index < last?.Index), $"{point.File} is restored, although {last?.Name} was saved later.");
             Compare(point);
         }
@@ -180,7 +185,9 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         {
             bool isOfClock = refusal.Message.Contains("clock", StringComparison.Ordinal) && files.Any(file => !file.IsClockRight)
                 && (options.Time < site.Now || files.Any(file => !file.IsClockRight && file.Name!.Time < site.Now));
-            Require(last is null || isOfClock || IsOfFile(refusal), $"{BackupName.Describe(options.Time!.Value)} is refused: {refusal.Message}");
+            Require(
+                last is null or { IsOutdated: true } || isOfClock || IsOfFile(refusal),
+                $"{BackupName.Describe(options.Time!.Value)} is refused: {refusal.Message}");
         }
     }
 }

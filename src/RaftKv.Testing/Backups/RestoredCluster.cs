@@ -122,6 +122,8 @@ internal sealed class RestoredCluster : IDisposable
                 return false;
             using MvccReadTransaction view = Machine.Store.BeginRead();
             BackupState state = BackupState.Read(view);
+            if (state is { LastGood: not null, Last: { } last } && Store.BackupStatus!.Failure is null)
+                RequireFullBackup(last);
             rounds += state.Version > index && state is { Full: not null, Failure: null } && state.GoodRevision == view.Revision ? 1 : 0;
             index = Machine.Applied.Index.Value;
             return rounds == 2;
@@ -136,6 +138,13 @@ internal sealed class RestoredCluster : IDisposable
             _ = _store.DisposeAsync().AsTask();
         _machine?.Dispose();
         (_machine, _store, _tally) = (null, null, null);
+    }
+
+    private void RequireFullBackup(BackupName last)
+    {
+        BackupHistory history = new BackupListing([.. Site.Target.Files.Keys]).Of(last.History);
+        if (history.Ancestry(last).Last().Parent == 0 && !history.FullsBefore(last).Any())
+            throw new SimulationException($"Restore: the backups are reported as healthy, but no full backup leads to {last}.");
     }
 
     private static Dictionary<string, byte[]> FilesOf(SimulatedDisk disk) => disk.Files().ToDictionary(static path => path, disk.ReadFile);

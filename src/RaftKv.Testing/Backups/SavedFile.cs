@@ -25,6 +25,15 @@ internal sealed class SavedFile
     /// <summary>The true time at which a member deleted it.</summary>
     public DateTimeOffset? DeletedAt { get; set; }
 
+    /// <summary>Whether a member has tried to delete it. The files that it needs may then be gone.</summary>
+    public bool IsOutdated { get; set; }
+
+    /// <summary>Whether the target refuses to delete it.</summary>
+    public bool IsLocked { get; set; }
+
+    /// <summary>Whether it is listed but cannot be opened.</summary>
+    public bool IsArchived { get; set; }
+
     public bool IsGarbled { get; set; }
 
     public byte[] Bytes { get; set; } = [];

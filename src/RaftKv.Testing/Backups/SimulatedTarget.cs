@@ -1,17 +1,23 @@
+using RaftKv.Raft;
+
 namespace RaftKv.Testing.Backups;
 
 /// <summary>The files of a backup target. Restores read them directly, and members reach them through a <see cref="TargetConnection"/>.</summary>
-internal sealed class SimulatedTarget : IBackupTarget
+/// <param name="random">Chooses which requests of a restore are throttled, and which downloads break.</param>
+internal sealed class SimulatedTarget(SplittableRandom random) : IBackupTarget
 {
     public SortedDictionary<string, SavedFile> Files { get; } = new(StringComparer.Ordinal);
 
     /// <summary>Every file that was ever stored, in order.</summary>
     public List<SavedFile> Written { get; } = [];
 
-    /// <summary>The fault for members' requests: <c>refuses</c>, <c>hangs</c>, <c>drops</c> (responses), <c>garbles</c>, or null.</summary>
+    /// <summary>
+    /// The fault for members' requests, or null: <c>refuses</c>, <c>throttles</c> (refuses half), <c>hangs</c>, <c>drops</c> (responses),
+    /// <c>garbles</c>, <c>locks</c> (refuses deletions), or <c>interrupts</c> (refuses full backups).
+    /// </summary>
     public string? Fault { get; set; }
 
-    /// <summary>Whether a file was ever garbled, truncated or lost, so that a restore may be refused because of it.</summary>
+    /// <summary>Whether a file was ever garbled, truncated, archived or lost, so that a restore may be refused because of it.</summary>
     public bool IsDamaged { get; set; }
 
     /// <summary>Whether a member saved a state that the simulator had silently corrupted. The files then cannot be checked.</summary>
@@ -21,21 +27,46 @@ internal sealed class SimulatedTarget : IBackupTarget
 
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw Changed();
 
-    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Open(name));
+    public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Open(name, Throttle));
 
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<string>>([.. Files.Keys]);
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        Throttle();
+        return Task.FromResult<IReadOnlyList<string>>([.. Files.Keys]);
+    }
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken) => throw Changed();
 
-    public Stream Open(string name) =>
-        Files.TryGetValue(name, out SavedFile? file) ? new Download(file.Bytes, CanSeek) : throw new FileNotFoundException(name);
+    /// <param name="name">The file's name.</param>
+    /// <param name="fault">Runs before the file is opened and before each read, and may throw.</param>
+    public Stream Open(string name, Action? fault = null)
+    {
+        fault?.Invoke();
+        SavedFile file = Files.GetValueOrDefault(name) ?? throw new FileNotFoundException(name);
+        return file.IsArchived ? throw new InvalidDataException("it is archived") : new Download(file.Bytes, CanSeek, fault);
+    }
+
+    public void Archive(SavedFile file) => IsDamaged = file.IsArchived = true;
 
     public override string ToString() => "the target";
 
     private static World.SimulationException Changed() => new("A restore changes its target.");
 
-    private sealed class Download(byte[] bytes, bool canSeek) : MemoryStream(bytes, writable: false)
+    private void Throttle()
+    {
+        if (random.Chance(0.1))
+            throw new IOException("The target throttles the restore.");
+    }
+
+    private sealed class Download(byte[] bytes, bool canSeek, Action? fault) : MemoryStream(bytes, writable: false)
     {
         public override bool CanSeek => canSeek;
+
+        // Return at most a third of the file, so that even a small one can break in the middle.
+        public override int Read(byte[] buffer, int offset, int count)
+        {
+            fault?.Invoke();
+            return base.Read(buffer, offset, Math.Min(count, 1 + ((int)Length / 3)));
+        }
     }
 }

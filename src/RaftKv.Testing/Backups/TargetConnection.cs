@@ -38,13 +38,20 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
     public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) =>
         RequestAsync<IReadOnlyList<string>>(() => [.. Target.Files.Keys]);
 
-    public Task DeleteAsync(string name, CancellationToken cancellationToken) => RequestAsync(() =>
+    public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
-        site.Cluster.Note(node.Id, $"deletes {name}");
-        if (Target.Files.Remove(name, out SavedFile? file))
-            file.DeletedAt = site.Now;
-        return true;
-    });
+        SavedFile? file = Target.Files.GetValueOrDefault(name);
+        file?.IsOutdated = true;
+        return RequestAsync(() =>
+        {
+            if (Target.Fault == "locks" || file?.IsLocked == true)
+                throw new IOException("The file is locked.");
+            site.Cluster.Note(node.Id, $"deletes {name}");
+            if (Target.Files.Remove(name, out SavedFile? deleted))
+                deleted.DeletedAt = site.Now;
+            return true;
+        });
+    }
 
     public override string ToString() => Target.ToString();
 
@@ -52,6 +59,8 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
     private async Task UploadAsync(string name, Stream content, SavedFile file)
     {
         await Task.Delay(TimeSpan.FromMilliseconds(1 + random.Next(10)), _process.Time).InPlace();
+        if (Target.Fault == "interrupts" && file.Name is { IsFull: true })
+            throw new IOException("The upload was interrupted.");
         using MemoryStream bytes = new();
         await content.CopyToAsync(bytes).InPlace();
         file.Bytes = bytes.ToArray();
@@ -70,7 +79,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
 
     private async Task<T> RequestAsync<T>(Func<T> serve)
     {
-        string? fault = Target.Fault;
+        string? fault = Target.Fault == "throttles" && random.Chance(0.5) ? "refuses" : Target.Fault;
         TaskCompletionSource<T> served = new();
         site.Cluster.Events.After(1 + random.Next(fault == "hangs" ? HangMicrosMax : UsualMicrosMax), () =>
         {
@@ -79,7 +88,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
                 T result = fault == "refuses" ? throw new IOException("The target refuses the request.") : serve();
                 served.SetResult(fault == "drops" ? throw new IOException("The target's response was lost.") : result);
             }
-            catch (IOException failure)
+            catch (Exception failure) when (failure is IOException or InvalidDataException)
             {
                 served.SetException(failure);
             }

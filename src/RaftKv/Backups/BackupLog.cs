@@ -33,4 +33,11 @@ internal static partial class BackupLog
     [LoggerMessage(237, LogLevel.Warning, "Backup:Folder {Folder} is inside the data directory {Directory}, so the backups are lost together with "
         + "the data. Use a folder on another disk, or a bucket")]
     public static partial void InsideDataDirectory(ILogger logger, string folder, string directory);
+
+    [LoggerMessage(238, LogLevel.Warning, "Node {Node} is restoring a backup: {Warning}")]
+    public static partial void RestoreWarning(ILogger logger, NodeId node, string warning);
+
+    [LoggerMessage(239, LogLevel.Warning, "Node {Node} cannot delete old backup files and will retry. Saving and restoring are not affected: "
+        + "{Failure}")]
+    public static partial void PruningFailed(ILogger logger, NodeId node, string failure);
 }

@@ -50,7 +50,7 @@ internal static class Clients
         Environment.SetEnvironmentVariable("AZURE_STORAGE_CONNECTION_STRING", null);
     }
 
-    private sealed class Factory(HttpMessageHandler handler) : HttpClientFactory
+    public sealed class Factory(HttpMessageHandler handler) : HttpClientFactory
     {
         public override HttpClient CreateHttpClient(IClientConfig clientConfig) => new(handler, disposeHandler: false);
 

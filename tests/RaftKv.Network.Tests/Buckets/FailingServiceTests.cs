@@ -1,8 +1,8 @@
 using System.Net;
-using System.Text;
 using System.Text.RegularExpressions;
 using RaftKv.Backups.Buckets;
 using RaftKv.Node.Tests.Support;
+using static RaftKv.Tests.Network.Buckets.MockBucket;
 
 namespace RaftKv.Tests.Network.Buckets;
 
@@ -15,7 +15,7 @@ public sealed class FailingServiceTests
     public async Task A_listing_survives_throttling_and_follows_an_empty_page(Service service)
     {
         Queue<HttpResponseMessage> script =
-            new([Page(service, "p/a", "1"), Error(503, "SlowDown"), Page(service, null, "2"), Page(service, "p/b", null)]);
+            new([Page(service, ["p/a"], "1"), Error(503, "SlowDown"), Page(service, [], "2"), Page(service, ["p/b"], null)]);
         List<string> tokens = [];
         IBackupTarget target = Target(service, (request, _) =>
         {
@@ -115,7 +115,8 @@ public sealed class FailingServiceTests
     [InlineData("s3://SECRET@bucket/a", "Write keys as s3://key:secret@bucket")]
     [InlineData("s3://bucket:9000/a", "add ?endpoint=")]
     [InlineData("s3://", "Backup:Folder is 's3://'.")]
-    [InlineData("s3://bucket?secret=SECRET", "may only set region and endpoint")]
+    [InlineData("s3://bucket?secret=SECRET", "may only set region, endpoint and addressing")]
+    [InlineData("s3://bucket?addressing=host", "must be path or virtual")]
     [InlineData("s3://bucket?endpoint=host:9000", "must begin with https://")]
     [InlineData("https://a.blob.core.windows.net/?sig=SECRET", "Write https://account.blob.core.windows.net/container/prefix")]
     [InlineData("https://a.blob.core.windows.net/c?sv=SECRET", "complete shared access signature")]
@@ -130,22 +131,6 @@ public sealed class FailingServiceTests
 
     private static IBackupTarget Target(Service service, Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>> respond) =>
         Clients.Target(service, new Script(respond), "bucket", "p");
-
-    private static HttpResponseMessage Error(int status, string code) => new((HttpStatusCode)status)
-    {
-        Content = Xml($"<Error><Code>{code}</Code><Message>No.</Message></Error>"), Headers = { { "x-ms-error-code", code } },
-    };
-
-    private static HttpResponseMessage Page(Service service, string? key, string? next) => new()
-    {
-        Content = Xml(service == Service.S3
-            ? $"<ListBucketResult>{(key is null ? "" : $"<Contents><Key>{key}</Key></Contents>")}"
-                + $"{(next is null ? "" : $"<NextContinuationToken>{next}</NextContinuationToken>")}</ListBucketResult>"
-            : $"<EnumerationResults><Blobs>{(key is null ? "" : $"<Blob><Name>{key}</Name><Properties><Etag>1</Etag></Properties></Blob>")}</Blobs>"
-                + $"<NextMarker>{next}</NextMarker></EnumerationResults>"),
-    };
-
-    private static StringContent Xml(string body) => new(body, Encoding.UTF8, "application/xml");
 
     private sealed class Script(Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>> respond) : HttpMessageHandler
     {

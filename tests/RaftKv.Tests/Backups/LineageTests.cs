@@ -62,6 +62,37 @@ public sealed class LineageTests
             Assert.Contains("abandoned history", Refusal(site.Newest with { Revision = 3 }), StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_newer_history_without_a_usable_full_backup_does_not_hide_the_one_before_it(bool isDamaged)
+    {
+        await using Site site = new();
+        long revision;
+        await using (KeyValueStore first = await site.OpenAsync(site.Backup))
+            revision = await Site.PutAsync(first, "who", "first");
+        (string history, string[] fulls) = (RestorePoint.Find(site.Newest).History, site.Files("*.full"));
+        await using (KeyValueStore second = await site.RestoreAsync(site.Newest, site.Backup))
+            await Site.PutAsync(second, "who", "second");
+        string newer = RestorePoint.Find(site.Newest).History;
+        string full = Assert.Single(site.Files("*.full").Except(fulls));
+        if (isDamaged)
+            await File.WriteAllTextAsync(full, "nothing");
+        else
+            File.Delete(full);
+
+        RestoreOptions refused = isDamaged ? site.Newest : site.Newest with { History = newer };
+        string refusal = (await Assert.ThrowsAsync<RaftKvException>(() => site.RestoreAsync(refused))).Message;
+        KeyValueStore third = await site.OpenAsync(site.Backup, isDamaged ? site.Newest with { History = history } : site.Newest);
+
+        Assert.Matches($"can be restored is revision {revision} of .* earlier history {history}", refusal);
+        Assert.Equal("first", (await third.GetAsync("who"))!.ValueText);
+        Assert.InRange(third.Status.Revision, revision + (2 * StoreRecovery.RevisionBump), long.MaxValue);
+        Assert.Equal(!isDamaged, site.Log.Lines.Any(line => line.Contains($"history {newer} was skipped", StringComparison.Ordinal)));
+        await Site.SavedAsync(third);
+        Assert.Equal(third.Status.Revision, RestorePoint.Find(site.Newest).Revision);
+    }
+
     [Fact]
     public void A_history_that_an_earlier_build_forked_is_rejected_and_both_branches_are_named()
     {

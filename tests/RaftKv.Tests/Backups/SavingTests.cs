@@ -335,7 +335,7 @@ public sealed class SavingTests
         foreach (BackupName name in own.Append(late).Append(File(1, 0, 5, 1, 0)))
             target.Files[name.ToString()] = [];
 
-        RestorePlan plan = new BackupCatalog(new BackupPlace(target, default)).Choose(new RestoreOptions(), default);
+        RestorePlan plan = new BackupCatalog(new BackupPlace(target, TimeProvider.System, null, default)).Choose(new RestoreOptions(), default);
 
         Assert.Equal(own, plan.History.Between(plan.Fulls.First(), plan.Last));
     }

@@ -31,6 +31,9 @@ internal sealed class BackupHistory
     /// <summary>The newest change file.</summary>
     public BackupName Head => Changes[^1];
 
+    /// <summary>Whether the history has its first change file but no full backup, as when the first one was interrupted.</summary>
+    public bool IsUnfinished => Fulls.Count == 0 && Changes is [{ Parent: 0 }, ..];
+
     public bool Has(BackupName changes) => _changes.ContainsKey(changes.Id);
 
     /// <summary>Returns a copy of the history with the file added.</summary>
@@ -73,7 +76,7 @@ internal sealed class BackupHistory
 
     /// <summary>Returns the change files whose parent is missing although older files exist.</summary>
     public IEnumerable<BackupName> Orphans() =>
-        Changes.Where(file => file.Parent != 0 && ParentOf(file) is null && FullOf(file) is null && Changes[0].Revision <= file.From);
+        Changes.Skip(1).Where(file => file.Parent != 0 && ParentOf(file) is null && FullOf(file) is null && Changes[0].Revision <= file.From);
 
     private void Place()
     {

@@ -22,21 +22,26 @@ internal sealed class BackupCatalog(BackupPlace place)
             .Select(static chain => (chain.Key, chain.Last().Item.Changes)),
     ];
 
-    /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
-    public static string LastWithout(BackupHistory history, IReadOnlyCollection<BackupName> bad, long revisionMax) =>
-        history.Without(bad).Restorable().LastOrDefault(reached => reached.Changes.Revision <= revisionMax).Changes is { } last
-            ? $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}."
-            : "No state before it can be restored.";
-
     /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous.</exception>
     public RestorePlan Choose(RestoreOptions options, DateTimeOffset now)
     {
         BackupHistory[] line = [.. _listing.Line(Meant(options.History))];
         long newest = _listing.NewestRevision(line[0]);
-        foreach (BackupHistory history in line)
+        string? warning = null;
+        foreach ((int at, BackupHistory history) in line.Index())
         {
             RestorePlan[] plans = [.. Candidates(history, options, now).Select(last =>
-                new RestorePlan(history, last, options.Revision == 0 ? last.Revision : options.Revision, newest))];
+                new RestorePlan(history, last, options.Revision == 0 ? last.Revision : options.Revision, newest)
+                {
+                    Earlier = line[(at + 1)..], Warning = warning,
+                })];
+            // The cluster never reported a write of an unfinished history as saved, so the history before it has the last good backup.
+            if (plans.Length > 0 && history.IsUnfinished && history != line[^1] && options is { Revision: 0, History: null or "" })
+            {
+                warning ??= $"The newer history {BackupName.Describe(history.Id)} was skipped, because it has no complete full backup. "
+                    + $"Its writes, up to revision {history.Head.Revision} of {BackupName.Describe(history.Head.Time)}, are not restored.";
+                continue;
+            }
             if (plans.Length > 0 && history != line[0] && options.Revision > _listing.SharedRevision(history))
             {
                 throw Refusal($"Revision {options.Revision} exists only in the abandoned history {BackupName.Describe(history.Id)}, and may mean "
@@ -45,7 +50,7 @@ internal sealed class BackupCatalog(BackupPlace place)
             if (plans.FirstOrDefault(static plan => plan.Fulls.Any()) is { } plan)
                 return RequireOneBranch(plan);
             if (plans is [var broken, ..])
-                throw Refusal($"{Missing(broken)} {LastWithout(history, [], broken.Revision)}");
+                throw Refusal($"{Missing(broken)} {broken.LastWithout([])}");
         }
         string asked = options.Time is { } time ? $"state of {BackupName.Describe(time)} or before" : $"revision {options.Revision}";
         IEnumerable<string> ranges = line.Reverse().SelectMany(Ranges).TakeLast(10).Select(static range =>
@@ -57,7 +62,7 @@ internal sealed class BackupCatalog(BackupPlace place)
     /// <exception cref="RaftKvException">The target lacks files that the plan needs.</exception>
     public RestorePlan Resume(BackupName last, long revision, long newest) =>
         _listing.Of(last.History) is var found && found.Has(last) && new RestorePlan(found, last, revision, newest) is var plan && plan.Fulls.Any()
-            ? plan
+            ? plan with { Earlier = [.. _listing.Line(found).Skip(1)] }
             : throw Refusal($"The cluster has begun to restore {last}, but {place} lacks that file or one before it.");
 
     // Returns the best candidate first. Several files may end at one revision, because leases and records change without a new revision. The last of
@@ -89,7 +94,8 @@ internal sealed class BackupCatalog(BackupPlace place)
         if (meant is [var one])
             return one;
         IEnumerable<string> all = Histories.Select(static history =>
-            $"{BackupName.Describe(history.Id)} (revision {history.Head.Revision} of {BackupName.Describe(history.Head.Time)})");
+            $"{BackupName.Describe(history.Id)} (revision {history.Head.Revision} of {BackupName.Describe(history.Head.Time)}"
+            + (history.Fulls.Count == 0 ? ", without a full backup)" : ")"));
         throw Refusal($"{place} holds the backups of {(string.IsNullOrEmpty(named) ? "several clusters" : $"no cluster {named}")}. "
             + $"Name one of these as the history to restore (--history, or Restore:History): {string.Join(", ", all)}.");
     }

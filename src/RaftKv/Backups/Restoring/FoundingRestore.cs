@@ -116,9 +116,12 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
 
     private async Task SendAsync(RestoreOptions restore, LoadProgress? progress)
     {
-        BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), cancellationToken);
+        RestoreReporter reporter = new(_threads.Scheduler, Tell, Warn);
+        BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken);
         BackupCatalog catalog = new(place);
         RestorePlan plan = progress is null ? catalog.Choose(restore, options.TimeProvider.GetUtcNow()) : Resume(catalog, progress);
+        if (plan.Warning is { } warning)
+            Warn(warning);
         Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
         StoreMemory memory = options.DivideMemory();
         using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
@@ -144,6 +147,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
                 sending = EnqueueAsync(sending, inFlight, new(source, offset + at, piece.ToArray()));
             }
             offset += bytes.Length;
+            reporter.Progress(() => $"has sent {offset >> 20} MiB of the restored state to the cluster");
             if (sending.IsCompleted)
                 sending.GetAwaiter().GetResult();
         });
@@ -254,4 +258,6 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     }
 
     private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
+
+    private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
 }

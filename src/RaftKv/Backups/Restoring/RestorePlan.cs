@@ -7,6 +7,26 @@ namespace RaftKv.Backups;
 /// <param name="Newest">The highest known revision of the cluster, or of any cluster restored from it.</param>
 internal sealed record RestorePlan(BackupHistory History, BackupName Last, long Revision, long Newest)
 {
+    /// <summary>The histories that <see cref="History"/> replaces, newest first.</summary>
+    public IReadOnlyList<BackupHistory> Earlier { get; init; } = [];
+
+    /// <summary>Explains why a newer history was skipped, or is null.</summary>
+    public string? Warning { get; init; }
+
     /// <summary>The full backups that the restore can start from, newest first. Each produces the same state.</summary>
     public IEnumerable<BackupName> Fulls => History.FullsBefore(Last).Where(full => full.Revision <= Revision);
+
+    /// <summary>Describes the newest state that can be restored without the given files, for an error message.</summary>
+    public string LastWithout(IReadOnlyCollection<BackupName> bad)
+    {
+        if (Earlier.Prepend(History.Without(bad)).Select(LastOf).FirstOrDefault(static file => file is not null) is not { } last)
+            return "No state before it can be restored.";
+        string where = last.History == History.Id
+            ? ""
+            : $" To restore it, name the earlier history {BackupName.Describe(last.History)} (--history, or Restore:History).";
+        return $"The last state that can be restored is revision {last.Revision} of {BackupName.Describe(last.Time)}.{where}";
+
+        BackupName? LastOf(BackupHistory history) =>
+            history.Restorable().LastOrDefault(reached => history.Id != History.Id || reached.Changes.Revision <= Revision).Changes;
+    }
 }

@@ -22,10 +22,11 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
         try
         {
             using ChangeReplay replay = new(store, plan.Revision, keepsHistory);
-            for (int done = 0; done < changes.Count; done++)
+            foreach ((int done, (BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)) in place.ReadAll(changes).Index())
             {
                 progress?.Invoke(done + 1, changes.Count + 1);
-                Apply(replay, changes[done]);
+                place.Reporter?.Progress(() => $"has applied {done} of {changes.Count} change files");
+                Apply(replay, file, content);
             }
             replay.Complete(plan.History.Id);
             progress?.Invoke(changes.Count + 1, changes.Count + 1);
@@ -41,11 +42,11 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
     /// <summary>Whether an exception indicates an unusable backup file, as opposed to a failure of the local disk.</summary>
     public static bool IsOfFile(Exception met) => met is InvalidDataException or StorageCorruptException or FileNotFoundException;
 
-    private void Apply(ChangeReplay replay, BackupName file)
+    private void Apply(ChangeReplay replay, BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
         try
         {
-            replay.Apply(file, place.Read(file));
+            replay.Apply(file, content);
         }
         catch (Exception e) when (IsOfFile(e))
         {
@@ -83,11 +84,11 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
         {
             copy.Write(offset, piece.Span);
             offset += piece.Length;
+            place.Reporter?.Progress(() => $"has read {offset >> 20} MiB of the full backup {full}");
         }
         copy.Complete();
     }
 
     private RaftKvException Unusable(List<BackupName> files, Exception cause) => BackupCatalog.Refusal(
-        $"{files[0]} in {place} cannot be restored: {cause.Message.TrimEnd('.')}. {BackupCatalog.LastWithout(plan.History, files, plan.Revision)}",
-        cause);
+        $"{files[0]} in {place} cannot be restored: {cause.Message.TrimEnd('.')}. {plan.LastWithout(files)}", cause);
 }

@@ -38,8 +38,11 @@ internal sealed class BackupJob
     /// <summary>The time since the job last made progress.</summary>
     public TimeSpan Stalled => _pace.Stalled;
 
-    public void Start(Func<Task> work) => Running = _threads.Run(async () =>
+    /// <param name="work">The work.</param>
+    /// <param name="expectedBytes">The approximate length of the file that the work writes, or 0 if it is unknown.</param>
+    public void Start(Func<Task> work, long expectedBytes = 0) => Running = _threads.Run(async () =>
     {
+        TransferContext.Current = new TransferContext(_pace.Progress, expectedBytes);
         try
         {
             await work().InPlace();
@@ -104,7 +107,19 @@ internal sealed class BackupJob
 
     public InPlaceAwait.Awaitable<IReadOnlyList<string>> List() => _threads.Wait(_target.ListAsync(_cancellation.Token), _cancellation.Token);
 
-    public InPlaceAwait.Awaitable Delete(string name) => _threads.Wait(_target.DeleteAsync(name, _cancellation.Token), _cancellation.Token);
+    /// <summary>Deletes a file. Returns why that failed, or null.</summary>
+    public async Task<string?> TryDeleteAsync(string name)
+    {
+        try
+        {
+            await _threads.Wait(_target.DeleteAsync(name, _cancellation.Token), _cancellation.Token);
+            return null;
+        }
+        catch (Exception e) when (!IsCancelled)
+        {
+            return e.Message;
+        }
+    }
 
     /// <summary>Opens a file, or returns null if it does not exist.</summary>
     public async Task<Stream?> OpenAsync(string name)
@@ -119,10 +134,18 @@ internal sealed class BackupJob
         }
     }
 
+    /// <summary>Whether a file can be opened. If not, an audit finds out whether the file or the target is at fault.</summary>
     public async Task<bool> HasAsync(BackupName name)
     {
-        using Stream? file = await OpenAsync(name).InPlace();
-        return file is not null;
+        try
+        {
+            using Stream? file = await OpenAsync(name).InPlace();
+            return file is not null;
+        }
+        catch (Exception) when (!IsCancelled)
+        {
+            return false;
+        }
     }
 
     /// <summary>Writes a file, releases the view, and reads the file back. A file that differs from what was written is deleted.</summary>
@@ -137,10 +160,7 @@ internal sealed class BackupJob
         string? defect = findDefect?.Invoke();
         Release();
         if (defect is not null)
-        {
-            await Delete(name);
-            throw new IOException($"{name} is not kept, because {defect}.");
-        }
+            throw new IOException($"{name} is not kept, because {defect}. {await TryDeleteAsync(name).InPlace()}".TrimEnd());
         try
         {
             using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");
@@ -149,8 +169,7 @@ internal sealed class BackupJob
         }
         catch (InvalidDataException damage)
         {
-            await Delete(name);
-            throw new IOException($"{name} was read back, and {damage.Message}.", damage);
+            throw new IOException($"{name} was read back, and {damage.Message}. {await TryDeleteAsync(name).InPlace()}".TrimEnd(), damage);
         }
     }
 

@@ -12,6 +12,7 @@ namespace RaftKv.Backups;
 internal sealed class BackupKeeper : IDisposable
 {
     private const int IntervalsUntilOverdue = 3;
+    private const string Gap = "The backups have a gap, so the newest state cannot be restored until a new full backup is complete.";
 
     private static readonly TimeSpan PassMax = TimeSpan.FromMilliseconds(250);
 
@@ -71,8 +72,9 @@ internal sealed class BackupKeeper : IDisposable
                 IsOverdue = isOverdue,
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
-                    : state.Failure,
+                    : state.Failure ?? (state is { Full: null, LastGood: not null } ? Gap : null),
                 FailedAt = state.FailedAt,
+                PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
             };
         }
     }
@@ -236,8 +238,9 @@ internal sealed class BackupKeeper : IDisposable
     private bool IsDue(BackupWriter writer) =>
         _round is not { } last || last.Elapsed >= _settings.Interval || (writer.Full is { Running.IsCompleted: true } && _state.Failure is null);
 
-    private bool HasStalled(BackupWriter writer) =>
-        Array.Exists(JobsOf(writer), job => job.Running is { IsCompleted: false } && job.Stalled > _settings.Timeout);
+    // A deletion that hangs is reported by the pruner, and does not fail the backup.
+    private bool HasStalled(BackupWriter writer) => Array.Exists(
+        JobsOf(writer), job => job != writer.Pruner.Job && job.Running is { IsCompleted: false } && job.Stalled > _settings.Timeout);
 
     private BackupJob[] JobsOf(BackupWriter? writer) => [.. ((BackupJob?[])[_round, _lastRound]).OfType<BackupJob>(), .. writer?.Jobs ?? []];
 

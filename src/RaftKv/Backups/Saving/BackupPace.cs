@@ -15,10 +15,14 @@ internal sealed class BackupPace(TimeProvider time, Action<TimeSpan> rest, int p
     private static readonly TimeSpan RestMax = TimeSpan.FromMilliseconds(20);
 
     private long _steppedAt = time.GetTimestamp();
+    private long _progressAt = time.GetTimestamp();
     private TimeSpan _owed;
 
-    /// <summary>The time since the last step.</summary>
-    public TimeSpan Stalled => time.GetElapsedTime(Volatile.Read(ref _steppedAt));
+    /// <summary>The time since the last step or other progress.</summary>
+    public TimeSpan Stalled => time.GetElapsedTime(Volatile.Read(ref _progressAt));
+
+    /// <summary>Records progress without pausing. Any thread may call it.</summary>
+    public void Progress() => Volatile.Write(ref _progressAt, time.GetTimestamp());
 
     public void Step()
     {
@@ -32,7 +36,8 @@ internal sealed class BackupPace(TimeProvider time, Action<TimeSpan> rest, int p
             _owed = -Limited(time.GetElapsedTime(now, rested) - Limited(_owed));
             now = rested;
         }
-        Volatile.Write(ref _steppedAt, now);
+        _steppedAt = now;
+        Progress();
     }
 
     private static TimeSpan Limited(TimeSpan length) => TimeSpan.FromTicks(Math.Clamp(length.Ticks, 0, RestMax.Ticks));

@@ -46,7 +46,6 @@ internal sealed class BackupWriter
     private (long Since, TimeSpan Time) _rest;
     private string? _fullFailure;
     private string? _unrecordedFailure;
-    private bool _isPruningDue;
 
     public BackupWriter(
         IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
@@ -54,6 +53,7 @@ internal sealed class BackupWriter
         (_node, _machine, _reader, _settings, _threads) = (node, machine, reader, settings, threads);
         _record = new BackupRecord(node, reader, records, settings, threads);
         _check = new FileCheck(settings, NewJob, node.Time);
+        Pruner = new Pruner(settings, NewJob, node.Time, Self);
     }
 
     public Term Term => _record.Term;
@@ -62,7 +62,9 @@ internal sealed class BackupWriter
     public BackupJob? Full => _full?.Job;
 
     /// <summary>The jobs that run concurrently with the rounds.</summary>
-    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[Full, _check.Job]).OfType<BackupJob>();
+    public IEnumerable<BackupJob> Jobs => ((BackupJob?[])[Full, _check.Job, Pruner.Job]).OfType<BackupJob>();
+
+    public Pruner Pruner { get; }
 
     /// <summary>Whether the last full backup found this member's store damaged.</summary>
     public bool HasFoundDamage { get; private set; }
@@ -102,8 +104,8 @@ internal sealed class BackupWriter
             (_recordedAt, _verified) = (timestamp, null);
             if (_full is { Job.Running: null } due)
                 due.Start();
-            if (_isPruningDue && state.Full is not null && !isLast)
-                await PruneAsync(job, state).InPlace();
+            if (audit is not null && !isLast)
+                Pruner.Start(audit.History, state);
             if ((isBusy || audit is not null) && !isLast)
                 _check.Start(isBusy ? ChecksPerBusyRound : ChecksPerIdleAudit);
             return state;
@@ -169,7 +171,8 @@ internal sealed class BackupWriter
                 return state;
             }
             BackupLog.FullSaved(_settings.Logger, Self, ended.Name);
-            (_verified, _fullFailure, _isPruningDue, _roundsSinceAudit) = (ended, null, true, RoundsPerAuditMax);
+            (_verified, _fullFailure, _roundsSinceAudit) = (ended, null, RoundsPerAuditMax);
+            Pruner.Request();
             _check.Clear();
         }
         if (_verified is not { Name: var name } || name.History != state.History)
@@ -195,7 +198,8 @@ internal sealed class BackupWriter
         if (_full is not null && state.Full is null)
             return false;
         double rounds = isBusy ? _roundsPerBusyAudit : Math.Min(RoundsPerAuditMax, IdleAuditPauseMax / _settings.Interval);
-        if (isLast || ++_roundsSinceAudit >= rounds || state is not { Last: { } last, Full: { } full })
+        if (isLast || ++_roundsSinceAudit >= rounds || _check.HasSuspect || Pruner.IsRequested
+            || state is not { Last: { } last, Full: { } full })
             return true;
         // While the store is idle, check for the files only in a folder. Requests to a bucket cost money.
         return (isBusy || _settings.Target is FolderTarget) && !(await job.HasAsync(last).InPlace() && await job.HasAsync(full).InPlace());
@@ -214,7 +218,7 @@ internal sealed class BackupWriter
             audit = new TargetAudit(job, _reader, names, state);
         }
         foreach (string name in audit.LeftOvers(_full?.Name))
-            await job.Delete(name);
+            Pruner.Report(await job.TryDeleteAsync(name).InPlace());
         foreach (Succession claim in audit.Claims)
             await job.SaveAsync(claim.ToString(), []).InPlace();
         state = state with { Origin = 0, SharedRevision = 0 };
@@ -224,7 +228,7 @@ internal sealed class BackupWriter
                 BackupLog.Gap(_settings.Logger, Self, $"{_settings.Target} lacks files that lead to {state.Last}; is it shared by all members?");
             return (state with { Last = null, Full = null }, audit);
         }
-        _check.Plan(audit.History.Between(state.Full!, state.Last!).Prepend(state.Full!));
+        _check.Plan(state.Full!, audit.History.Between(state.Full!, state.Last!));
         return (state.Generation != 0 ? state : Adopt(state, audit.History), audit);
     }
 
@@ -292,14 +296,4 @@ internal sealed class BackupWriter
         _settings.Now is var now && now <= last?.Time && last.Time - now < BackupName.SkewMax ? last.Time.AddMilliseconds(1) : now;
 
     private long DrawId() => (_node.DrawNumber() & BackupName.IdMask) | 1;
-
-    private async Task PruneAsync(BackupJob job, BackupState state)
-    {
-        foreach (BackupName file in Retention.Outdated(new BackupListing(await job.List()).Of(state.History), state, _settings.Keep))
-        {
-            await job.Delete(file);
-            job.Step();
-        }
-        _isPruningDue = false;
-    }
 }

@@ -1,76 +1,111 @@
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Checks the files that the newest state needs for truncation, a few at a time, concurrently with the backup rounds. Each file was verified when it
-/// was written, so only its end is read. A stream that cannot seek is read completely, within a byte budget.
+/// Checks that the files that the newest state needs are readable and not truncated, a few at a time, concurrently with the backup rounds. Each file
+/// was verified when it was written, so only its end is read. A stream that cannot seek is read completely, within a byte budget.
 /// </summary>
 internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time)
 {
     // About 2 GiB a day with the default interval.
     private const double BytesPerInterval = 256 * 1024;
 
+    // A file is unusable if it fails this often in a row, although the target could be listed before each retry.
+    private const int AttemptsMax = 5;
+
     private readonly Queue<BackupName> _unchecked = new();
     private volatile BackupJob? _job;
-    private (BackupName File, string Defect)? _found;
+    private BackupName? _full;
+    private (BackupName File, Exception Cause)? _failed;
+    private (BackupName File, int Attempts)? _suspect;
+    private bool _isResultWanted;
     private long _bytesRead;
     private (long Since, double Intervals) _rest;
 
     /// <summary>The running job, or the finished one until its result is taken.</summary>
     public BackupJob? Job => _job;
 
+    /// <summary>Whether a file has failed and waits for a retry. List the target first, so that an outage is not blamed on the file.</summary>
+    public bool HasSuspect => _suspect is not null && _job is null;
+
     private bool IsIdle => _job is not { Running.IsCompleted: false };
 
-    /// <summary>Queues files to check. Does nothing while files from the previous call remain.</summary>
-    public void Plan(IEnumerable<BackupName> files)
+    /// <summary>
+    /// Queues the files to check, unless files from the previous call remain. The next job always opens the full backup, because lifecycle rules
+    /// archive the oldest and largest files first.
+    /// </summary>
+    public void Plan(BackupName full, IEnumerable<BackupName> changes)
     {
+        _full = full;
         if (_unchecked.Count > 0)
             return;
-        foreach (BackupName file in files)
+        foreach (BackupName file in changes.Prepend(full))
             _unchecked.Enqueue(file);
     }
 
-    public void Clear() => _unchecked.Clear();
-
-    /// <summary>Returns the defect that the finished job found, or null. Each result is returned only once.</summary>
-    /// <exception cref="Exception">The target has failed.</exception>
-    public (BackupName File, string Defect)? TakeResult()
+    /// <summary>Forgets all planned files, and the result of a running job.</summary>
+    public void Clear()
     {
-        if (!IsIdle || _job is not { } ended)
-            return null;
-        (_job, _rest) = (null, (time.GetTimestamp(), _bytesRead / BytesPerInterval));
-        ended.Running!.GetAwaiter().GetResult();
-        return _found;
+        _unchecked.Clear();
+        (_full, _suspect, _isResultWanted) = (null, null, false);
     }
 
-    /// <summary>Starts a job for the next files if the budget allows it.</summary>
+    /// <summary>Returns the defect that the finished job found, or null. Each result is returned only once.</summary>
+    public (BackupName File, string Defect)? TakeResult()
+    {
+        if (!IsIdle || _job is null)
+            return null;
+        _job = null;
+        if (_bytesRead > 0)
+            _rest = (time.GetTimestamp(), _bytesRead / BytesPerInterval);
+        int attempts = 1 + (_suspect?.Attempts ?? 0);
+        _suspect = null;
+        if (!_isResultWanted || _failed is not var (file, cause))
+            return null;
+        if (cause is InvalidDataException || attempts == AttemptsMax)
+            return (file, cause.Message);
+        _suspect = (file, attempts);
+        return null;
+    }
+
+    /// <summary>Starts a job for a file that has failed, or else for the next files that the budget allows.</summary>
     public void Start(int count)
     {
-        if (_job is not null || _unchecked.Count == 0 || time.GetElapsedTime(_rest.Since) / settings.Interval < _rest.Intervals)
+        if (_job is not null)
             return;
-        BackupName[] files = [.. Enumerable.Range(0, Math.Min(count, _unchecked.Count)).Select(_ => _unchecked.Dequeue())];
+        if (time.GetElapsedTime(_rest.Since) / settings.Interval < _rest.Intervals)
+            count = 0;
+        BackupName[] files = _suspect is var (suspect, _)
+            ? [suspect]
+            : [.. Enumerable.Range(0, Math.Min(count, _unchecked.Count)).Select(_ => _unchecked.Dequeue())];
+        BackupName? onlyOpened = _suspect is not null || files.Contains(_full) ? null : _full;
+        _full = null;
+        if (files.Length == 0 && onlyOpened is null)
+            return;
         BackupJob job = newJob();
-        (_found, _bytesRead) = (null, 0);
-        job.Start(() => RunAsync(job, files));
+        (_failed, _bytesRead, _isResultWanted) = (null, 0, true);
+        job.Start(() => RunAsync(job, onlyOpened is null ? files : [onlyOpened, .. files], onlyOpened));
         _job = job;
     }
 
-    private async Task RunAsync(BackupJob job, BackupName[] files)
+    private async Task RunAsync(BackupJob job, BackupName[] files, BackupName? onlyOpened)
     {
         foreach (BackupName name in files)
         {
             job.Step();
-            // Skip a missing file. The next audit detects it.
-            using Stream? file = await job.OpenAsync(name).InPlace();
             try
             {
-                if (file is { CanSeek: false })
+                // Skip a missing file. The next audit detects it.
+                using Stream? file = await job.OpenAsync(name).InPlace();
+                if (file is null || name == onlyOpened)
+                    continue;
+                if (!file.CanSeek)
                     _bytesRead += job.Paced(BackupFrames.Read(name, file)).Sum(static piece => (long)piece.Length);
-                else if (file is not null && !BackupFrames.HasEnd(file))
+                else if (!BackupFrames.HasEnd(file))
                     throw new InvalidDataException("it is cut off");
             }
-            catch (InvalidDataException damage)
+            catch (Exception e) when (!job.IsCancelled)
             {
-                _found = (name, damage.Message);
+                _failed = (name, e);
                 return;
             }
         }

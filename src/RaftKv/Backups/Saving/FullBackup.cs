@@ -26,7 +26,7 @@ internal sealed class FullBackup
 
     // Pages are copied without verification. Check them now, because a restore might find the damage only after the good backups were deleted. The
     // check follows the copy, so that it also finds damage that occurred during the copy.
-    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect));
+    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect), _copy.Length);
 
     private string? FindDefect()
     {

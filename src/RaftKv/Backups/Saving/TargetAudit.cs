@@ -43,7 +43,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
             .Where(file => file.Revision > Math.Max(Math.Max(KnownRevision, own.CompactedRevision), file.From)).Take(ComparedFilesMax))
         {
             long after = Math.Max(rival.From, own.CompactedRevision);
-            using Stream? file = await job.OpenAsync(rival).InPlace();
+            using Stream? file = await OpenUnlessArchivedAsync(rival).InPlace();
             if (file is not null && ChangeEntries.Conflict(job.Paced(BackupFrames.Read(rival, file)), own.Versions(after), after, rival.Revision))
                 return true;
         }
@@ -54,4 +54,16 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
     public IEnumerable<string> LeftOvers(BackupName? running) => names.Where(name => name.EndsWith(FolderTarget.Partial, StringComparison.Ordinal)
         && name[..^FolderTarget.Partial.Length] is var whole && whole != running?.ToString()
         && (BackupName.Parse(whole)?.History ?? Succession.Parse(whole)?.History) == state.History);
+
+    private async Task<Stream?> OpenUnlessArchivedAsync(BackupName name)
+    {
+        try
+        {
+            return await job.OpenAsync(name).InPlace();
+        }
+        catch (InvalidDataException)
+        {
+            return null;
+        }
+    }
 }

@@ -44,7 +44,8 @@ internal sealed class OutcomeStory : IDisposable
             Formats = Builds.Formats(Builds.Last, 1, Builds.KeyValueFormatMax),
             OpenMachine = (_, directory) => new KeyValueStateMachine(directory, StateLedger.Files, wakesWatchesInline: true),
         });
-        _site = new BackupSite(_cluster, new SimulatedTarget(), new StateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
+        SimulatedTarget target = new(_cluster.Random.Fork("target"));
+        _site = new BackupSite(_cluster, target, new StateLedger(null), new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
         (_seed, _counts, _random) = (seed, counts, _cluster.Random.Fork("story"));
     }
 
@@ -252,7 +253,7 @@ internal sealed class OutcomeStory : IDisposable
         for (int i = 0; i < 100 && !(range?.LastRevision >= last); i++)
         {
             _cluster.Run(500_000);
-            range = check.Own is { } own && BackupReport.Examine(own).Ranges is [.., var newest] ? newest : null;
+            range = check.Own is not null && check.Examine().Ranges is [.., var newest] ? newest : null;
         }
         Require(range?.LastRevision >= last, "The cluster saves no backup.");
         bool isWhole = _seed % SeedsPerWholeRestore == 0;

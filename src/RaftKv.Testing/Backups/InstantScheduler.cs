@@ -1,0 +1,20 @@
+using RaftKv.Raft;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Backups;
+
+/// <summary>The scheduler of a restore outside any member. Jobs run at once, and a pause only advances its own monotonic clock.</summary>
+internal sealed class InstantScheduler(DateTimeOffset now, SplittableRandom random) : SimulatedScheduler(random)
+{
+    private long _micros;
+
+    public override DateTimeOffset GetUtcNow() => now;
+
+    public override long GetTimestamp() => _micros;
+
+    protected override void After(TimeSpan delay, Action work)
+    {
+        _micros += (long)delay.TotalMicroseconds;
+        work();
+    }
+}

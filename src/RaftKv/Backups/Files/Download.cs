@@ -1,0 +1,105 @@
+using System.Runtime.ExceptionServices;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Reads one file of a target for a restore. After a failure it opens the file again, and continues where it stopped. Another thread may read the
+/// beginning ahead of time.
+/// </summary>
+internal sealed class Download(IBackupTarget target, string name, TargetRetry retry, CancellationToken cancellationToken) : IDisposable
+{
+    /// <summary>The most that <see cref="ReadAhead"/> keeps in memory.</summary>
+    public const int AheadBytesMax = 512 * 1024;
+
+    private const int SmallPieceBytes = 16 * 1024;
+    private const int PieceBytes = 256 * 1024;
+
+    private readonly Lock _lock = new();
+    private readonly Queue<ReadOnlyMemory<byte>> _ahead = new();
+    private ExceptionDispatchInfo? _failure;
+    private Stream? _file;
+    private long _offset;
+    private bool _isClaimed;
+    private bool _hasEnded;
+
+    /// <summary>Reads the beginning of the file, unless <see cref="Pieces"/> has begun. A failure is thrown by that method.</summary>
+    public void ReadAhead()
+    {
+        lock (_lock)
+        {
+            try
+            {
+                while (!_isClaimed && !_hasEnded && _offset < AheadBytesMax)
+                    _ahead.Enqueue(Fill(new byte[Math.Min(AheadBytesMax - _offset, Math.Max(SmallPieceBytes, _offset))]));
+            }
+            catch (Exception e)
+            {
+                _failure = ExceptionDispatchInfo.Capture(e);
+            }
+        }
+    }
+
+    /// <summary>Returns the file's bytes. Each piece is valid until the next is requested.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Pieces()
+    {
+        lock (_lock)
+            _isClaimed = true;
+        while (_ahead.TryDequeue(out ReadOnlyMemory<byte> piece))
+            yield return piece;
+        _failure?.Throw();
+        for (byte[]? buffer = null; !_hasEnded;)
+            yield return Fill(buffer ??= new byte[PieceBytes]);
+    }
+
+    /// <summary>Closes the file. Do not call it while another thread is reading ahead.</summary>
+    public void Dispose()
+    {
+        Stream? file = _file;
+        _file = null;
+        file?.Dispose();
+    }
+
+    private ReadOnlyMemory<byte> Fill(byte[] buffer)
+    {
+        int filled = 0;
+        while (filled < buffer.Length && !_hasEnded)
+        {
+            int read = retry.Run(() => Read(buffer, filled), cancellationToken);
+            (filled, _offset, _hasEnded) = (filled + read, _offset + read, read == 0);
+        }
+        return buffer.AsMemory(0, filled);
+    }
+
+    private int Read(byte[] buffer, int at)
+    {
+        try
+        {
+            if (_file is null)
+            {
+                _file = TargetRetry.Await(target.OpenAsync(name, cancellationToken), cancellationToken);
+                Skip(_file, _offset);
+            }
+            return _file.Read(buffer, at, buffer.Length - at);
+        }
+        catch
+        {
+            Dispose();
+            throw;
+        }
+    }
+
+    private void Skip(Stream file, long count)
+    {
+        if (count > 0 && file.CanSeek)
+        {
+            file.Seek(count, SeekOrigin.Begin);
+            return;
+        }
+        byte[] skipped = new byte[Math.Min(PieceBytes, count)];
+        for (int read = 1; count > 0 && read > 0; count -= read)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            read = file.Read(skipped, 0, (int)Math.Min(skipped.Length, count));
+        }
+    }
+}

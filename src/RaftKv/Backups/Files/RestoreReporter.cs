@@ -1,0 +1,29 @@
+namespace RaftKv.Backups;
+
+/// <summary>Reports the progress and the retries of a restore, each at most every ten seconds. It is thread-safe.</summary>
+/// <param name="time">The clock that spaces the reports.</param>
+/// <param name="inform">Receives progress as a phrase without a subject, such as "has read 3 files".</param>
+/// <param name="warn">Receives whole sentences.</param>
+internal sealed class RestoreReporter(TimeProvider time, Action<string> inform, Action<string> warn)
+{
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(10);
+
+    private readonly Lock _lock = new();
+    private long? _progressAt = time.GetTimestamp();
+    private long? _retryAt;
+
+    public void Progress(Func<string> describe) => Report(ref _progressAt, () => inform(describe()));
+
+    public void Retry(string warning) => Report(ref _retryAt, () => warn(warning));
+
+    private void Report(ref long? reportedAt, Action report)
+    {
+        lock (_lock)
+        {
+            if (reportedAt is { } last && time.GetElapsedTime(last) < Period)
+                return;
+            reportedAt = time.GetTimestamp();
+            report();
+        }
+    }
+}

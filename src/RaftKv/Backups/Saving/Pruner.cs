@@ -1,0 +1,71 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Deletes the files that <see cref="Retention"/> no longer needs, concurrently with the backup rounds. It continues after a refusal, because a
+/// bucket's lock protects the newest of those files longest. A refusal never fails a backup.
+/// </summary>
+internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time, NodeId self)
+{
+    private volatile BackupJob? _job;
+    private volatile string? _failure;
+
+    // An earlier leader may have stopped in the middle of a pass.
+    private bool _isRequested = true;
+    private (long Since, TimeSpan Time) _backoff;
+
+    public BackupJob? Job => _job;
+
+    /// <summary>Why files were left behind, or null once a pass has deleted all of its files.</summary>
+    public string? Failure => _job is { Running.IsCompleted: false } job && job.Stalled > settings.Timeout
+        ? $"{settings.Target} made no progress for {settings.Timeout}."
+        : _failure;
+
+    /// <summary>Whether a pass was requested and can begin.</summary>
+    public bool IsRequested => _isRequested && IsIdle;
+
+    private bool IsIdle => _job is not { Running.IsCompleted: false };
+
+    public void Request() => _isRequested = true;
+
+    /// <summary>Starts a pass if one was requested, or if a failed one is due again.</summary>
+    /// <param name="history">The cluster's files, as just listed.</param>
+    /// <param name="state">The recorded backup state.</param>
+    public void Start(BackupHistory history, BackupState state)
+    {
+        if (state.Full is null || !IsIdle || !(_isRequested || (_failure is not null && time.GetElapsedTime(_backoff.Since) >= _backoff.Time)))
+            return;
+        _isRequested = false;
+        BackupName[] files = [.. Retention.Outdated(history, state, settings.Keep)];
+        if (files.Length == 0 && _failure is null)
+            return;
+        BackupJob job = newJob();
+        job.Start(() => RunAsync(job, files));
+        _job = job;
+    }
+
+    /// <summary>Records the failure of a deletion, if any. Only the first of an outage is logged.</summary>
+    public void Report(string? failure)
+    {
+        if (failure is not null && Interlocked.Exchange(ref _failure, failure) is null)
+            BackupLog.PruningFailed(settings.Logger, self, failure);
+    }
+
+    private async Task RunAsync(BackupJob job, BackupName[] files)
+    {
+        bool hasFailed = false;
+        foreach (BackupName file in files)
+        {
+            string? failure = await job.TryDeleteAsync(file).InPlace();
+            Report(failure);
+            hasFailed |= failure is not null;
+            job.Step();
+        }
+        // A lock can last for months, and each pass tries every locked file. So the pauses double, up to the interval of full backups.
+        TimeSpan pause = 2 * (_backoff.Time + job.Elapsed + settings.Interval);
+        _backoff = hasFailed ? (time.GetTimestamp(), pause < settings.FullInterval ? pause : settings.FullInterval) : default;
+        if (!hasFailed)
+            _failure = null;
+    }
+}

@@ -1,0 +1,14 @@
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Connects a backup job with a bucket target. It flows with the execution context, because <see cref="IBackupTarget"/> has no parameters for it and
+/// an application may wrap the target in one of its own.
+/// </summary>
+/// <param name="Progress">Called whenever bytes of a request or a response have moved. Any thread may call it.</param>
+/// <param name="ExpectedBytes">The approximate length of the file that is being written, or 0 if it is unknown.</param>
+internal sealed record TransferContext(Action Progress, long ExpectedBytes)
+{
+    private static readonly AsyncLocal<TransferContext?> _current = new();
+
+    public static TransferContext? Current { get => _current.Value; set => _current.Value = value; }
+}
