@@ -45,7 +45,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     private readonly RemoteExpiringWrites _expiring;
     private readonly RemoteWatchHub _watches;
     private readonly CacheDeclarer _caches;
-    private readonly PresentRevision _present;
+    private readonly WatchStartRevision _present;
     private int _isClosed;
 
     /// <summary>Creates a client. It connects on the first request.</summary>
@@ -56,7 +56,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
     }
 
-    /// <summary>Creates a client over another network, scheduler or meter. Null stands for the real one.</summary>
+    /// <summary>Creates a client with a custom network, scheduler or meter. Null selects the real one.</summary>
     internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, Scheduler? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -72,7 +72,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _caches = new CacheDeclarer(_calls, time, log);
         _writer = new Writer(_calls, read.RequestTimeout, read.AnswerBytesMax, time, _stopping.Token);
         _watches = new RemoteWatchHub(_connections, _login, read.WatchBufferBytes, _metrics, log, _stopping.Token);
-        _present = new PresentRevision(async range =>
+        _present = new WatchStartRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
         _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime));
@@ -103,7 +103,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         await _caches.BeforePutAsync(key, value, options, cancellationToken).ConfigureAwait(false);
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
         PutResponse done = (await _expiring.PutAsync(request, options, cancellationToken).ConfigureAwait(false)).Put;
-        return Answers.Put(done, done.Header.Revision);
+        return ResultMapper.Put(done, done.Header.Revision);
     }
 
     /// <inheritdoc/>
@@ -123,14 +123,14 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         if (SharedReads.MayShare(request))
         {
             RangeResponse one = await _reads.ReadAsync(request, cancellationToken).ConfigureAwait(false);
-            return Answers.Range(one, one.Header.Revision);
+            return ResultMapper.Range(one, one.Header.Revision);
         }
         try
         {
             RangeResponse found = await _calls.RunAsync(
                 request.Serializable ? CallKind.LocalRead : CallKind.Read,
                 attempt => attempt.At.Keys.RangeAsync(request, attempt.Options).ResponseAsync, cancellationToken).ConfigureAwait(false);
-            return Answers.Range(found, found.Header.Revision);
+            return ResultMapper.Range(found, found.Header.Revision);
         }
         catch (RpcException refused)
         {
@@ -184,7 +184,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         await _present.SettleAsync(cancellationToken).ConfigureAwait(false);
         DeleteRangeResponse done =
             (await _writer.WriteAsync(new SessionWrite { DeleteRange = request }, cancellationToken).ConfigureAwait(false)).DeleteRange;
-        return Answers.Delete(done, done.Header.Revision);
+        return ResultMapper.Delete(done, done.Header.Revision);
     }
 
     /// <inheritdoc/>
@@ -193,7 +193,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         TxnRequest request = Requests.Transact(transaction);
         if (transaction is { Compares: [var first, ..], Success.Count: 0, Failure.Count: 0 })
         {
-            // etcd answers what has no operation from what one member knows.
+            // etcd serves a transaction without operations from one member's local state. Adding a read makes it linearizable.
             RequestOp look = new() { RequestRange = Requests.Range(KeyRange.Single(first.Keys.Start), CountOnly) };
             request.Success.Add(look);
             request.Failure.Add(look);
@@ -207,18 +207,18 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
                 : (await _expiring.TransactAsync(request, transaction, cancellationToken).ConfigureAwait(false)).Txn;
             if (transaction.Success.Count + transaction.Failure.Count == 0)
                 done.Responses.Clear();
-            return Answers.Transact(done);
+            return ResultMapper.Transact(done);
         }
         catch (RaftKvException lost) when (lost is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
             && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AreCertain(Operation.Nested(transaction)))
         {
-            // Only the fact that it has run is known, and it may have taken a branch that writes nothing.
+            // The transaction has run, but it may have taken a branch that writes nothing.
             string message = $"{lost.Message.TrimEnd('.')}. The write may have happened.";
             throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = lost.Error };
         }
         catch (RpcException refused)
         {
-            // Which of them it was is not told either.
+            // The server does not report which of the reads it rejected.
             IEnumerable<RangeOperation> reads = ReadsOfThePast(transaction).OrderBy(read => read.Revision);
             RangeOperation read = Failures.IsFuture(refused) ? reads.Last() : reads.First();
             throw await ExplainAsync(refused, read.Keys, read.Revision, cancellationToken).ConfigureAwait(false);
@@ -258,7 +258,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         }
         catch (RpcException done) when (wasRepeated && Failures.IsCompacted(done))
         {
-            // By the attempt before, or by somebody else: it is as was asked for.
+            // The previous attempt or another client has already compacted the revision.
         }
         catch (RpcException refused)
         {
@@ -292,7 +292,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             _ => [],
         });
 
-    // etcd says that a revision is not there, but not which ones are. A watch from it is told, and any read is.
+    // etcd's error does not include the available revisions. A watch reports the compacted revision, and any read the current one.
     private async Task<Exception> ExplainAsync(
         RpcException refused, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
     {
@@ -321,7 +321,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            // It is not told in time: the history begins at the revision itself at the earliest.
+            // The watch did not respond in time. The requested revision is a lower bound for the compacted revision.
         }
         return new CompactedException(revision, revision);
     }

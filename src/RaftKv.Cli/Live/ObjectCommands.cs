@@ -56,9 +56,9 @@ internal static class ObjectCommands
             else
                 output.Table(rows, Columns);
             if (unlisted > 0)
-                output.WriteLine($"Not listed: {Wording.Count(unlisted, "more replica")}.");
+                output.WriteLine($"Not listed: {FindingText.Count(unlisted, "more replica")}.");
             if (silent.Length > 0)
-                output.WriteLine($"No response from {Wording.Members(silent)}.");
+                output.WriteLine($"No response from {FindingText.Members(silent)}.");
             foreach (Finding finding in ObjectChecks.Run(facts))
                 output.WriteLine(finding.Text);
         });
@@ -110,7 +110,7 @@ internal static class ObjectCommands
         IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
         MemberView[] reached = [.. members.Where(static member => member.Failure is null).OrderByDescending(static member => member.Leads)];
         if (reached.Length == 0)
-            throw Unanswered.Reason(members.Select(static member => member.Failure!));
+            throw MemberFailures.Reason(members.Select(static member => member.Failure!));
         return (reached, ClusterFacts.Parse(await cluster.GetFactsAsync(reached[0], withHashes: false, cancellationToken).ConfigureAwait(false)));
     }
 

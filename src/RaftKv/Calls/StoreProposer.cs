@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Housekeeping;
-using RaftKv.Leases;
 using RaftKv.Node;
 using RaftKv.Transactions;
 
@@ -13,7 +12,7 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGuard guard, TimeSpan requestTimeout, long requestBytesMax)
+internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission guard, TimeSpan requestTimeout, long requestBytesMax)
 {
     // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
     private const int LargeBytesMin = 16 * 1024;
@@ -32,13 +31,13 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
     // The total size of the large commands that are encoded and still await their results.
     private long _largeBytes;
 
-    /// <summary>Delays the first writes that read keys. It is set later, because it needs this object.</summary>
-    public StartupExpiry? Startup { get; set; }
+    /// <summary>Runs before each proposal, and may delay it. It is set after construction, because its owner needs this object.</summary>
+    public Func<StoreCommand, CancellationToken, ValueTask>? BeforeProposal { get; set; }
 
     /// <summary>The maximum encoded size of a command.</summary>
     public int RequestBytesMax => rules.RequestBytesMax;
 
-    /// <inheritdoc cref="StoreGuard.RefusesPuts"/>
+    /// <inheritdoc cref="WriteAdmission.RefusesPuts"/>
     public bool RefusesPuts => guard.RefusesPuts;
 
     /// <summary>Validates and runs an operation. Throws if the state machine rejects it.</summary>
@@ -115,8 +114,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
-                if (Startup?.Delays(command) == true)
-                    await Startup.WaitAsync(cancellationToken).InPlace();
+                if (BeforeProposal?.Invoke(command, cancellationToken) is { IsCompletedSuccessfully: false } delay)
+                    await delay.InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
@@ -218,7 +217,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, StoreGua
         StoreStatus.GivenUp => throw new RaftKvException("A later write has reused this write's slot in its session.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
         StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
-        StoreStatus.Alarmed => throw StoreGuard.Refusal((AlarmKind)result.RequestedRevision),
+        StoreStatus.Alarmed => throw WriteAdmission.Refusal((AlarmKind)result.RequestedRevision),
         StoreStatus.KeyNotFound => throw Refusal(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
         _ => throw Refusal(RaftKvError.Unspecified, "This version of the store does not know the command."),

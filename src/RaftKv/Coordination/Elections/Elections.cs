@@ -8,13 +8,13 @@ public sealed class Elections
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
-    private readonly Patience _endless;
-    private readonly Func<string, WaitingLine> _line;
+    private readonly WaitDeadline _endless;
+    private readonly Func<string, WaitQueue> _line;
 
-    internal Elections(IKeyValueStore store, TimeProvider time, Func<string, WaitingLine> line)
+    internal Elections(IKeyValueStore store, TimeProvider time, Func<string, WaitQueue> line)
     {
         (_store, _time, _line) = (store, time, line);
-        _endless = new Patience(time, Timeout.InfiniteTimeSpan);
+        _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
 
     /// <inheritdoc cref="LeadAsync(string, ReadOnlyMemory{byte}, HoldOptions, CancellationToken)"/>
@@ -36,7 +36,7 @@ public sealed class Elections
         string name, ReadOnlyMemory<byte> value, HoldOptions options, CancellationToken stopping = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        WaitingLine line = Line(name);
+        WaitQueue line = Line(name);
         HoldRules.Check(options);
         return TakeTurnsAsync(line, value.ToArray(), options.TimeToLive, stopping);
     }
@@ -57,9 +57,9 @@ public sealed class Elections
     public IAsyncEnumerable<ElectedLeader> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(Line(name), cancellationToken);
 
-    // What follows an await in an iterator may be the caller's code, which must not run on the library's threads. So these two go on in the pool.
+    // The caller's code may follow an await in an iterator, and must not run on the library's threads. Both iterators thus resume on the thread pool.
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
-        WaitingLine line, [EnumeratorCancellation] CancellationToken cancellationToken)
+        WaitQueue line, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long last = 0;
         while (true)
@@ -71,14 +71,14 @@ public sealed class Elections
                 last = first.ModRevision;
                 yield return new ElectedLeader(first);
             }
-            // While somebody leads, others who come and go change nothing.
+            // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange keys = first is null ? line.Keys : KeyRange.Single(first.Key);
             await Changes.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
     private async IAsyncEnumerable<Leadership> TakeTurnsAsync(
-        WaitingLine line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
+        WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, [EnumeratorCancellation] CancellationToken stopping)
     {
         while (!stopping.IsCancellationRequested)
         {
@@ -87,7 +87,7 @@ public sealed class Elections
             Leadership turn = new(place);
             try
             {
-                // The body is told, and leads until it has returned.
+                // A stop only notifies the loop body, which keeps the leadership until it returns.
                 using CancellationTokenRegistration told = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), place.Lease);
                 yield return turn;
             }
@@ -98,12 +98,12 @@ public sealed class Elections
         }
     }
 
-    private async ValueTask<Place?> StandAsync(WaitingLine line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
+    private async ValueTask<Place?> StandAsync(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
     {
         try
         {
             return (await HoldRules.InsistAsync(
-                () => line.WaitAsync(LineRule.Alone, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).Place;
+                () => line.WaitAsync(WaitRule.Exclusive, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).Place;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
@@ -111,7 +111,7 @@ public sealed class Elections
         }
     }
 
-    private WaitingLine Line(string name)
+    private WaitQueue Line(string name)
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         return _line(name);

@@ -1,0 +1,130 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using System.Runtime.InteropServices;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>
+/// Applies <see cref="AuthorityRepair"/> to an HTTP/2 connection's input. If the first request has a valid host, all later input passes through
+/// unchanged.
+/// </summary>
+internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
+{
+    private const int FrameHeaderBytes = 9;
+    private const byte HeadersFrame = 1;
+    private const byte Padded = 0x08;
+    private const byte Prioritized = 0x20;
+
+    private bool _isOver;
+    private bool _isBegun;
+    private bool _isMending;
+    private ReadOnlySequence<byte> _given;
+
+    // The number of bytes, from the start of the buffer, that were inspected and may be passed on. It exceeds the buffer's length while the rest of a
+    // frame other than HEADERS is still arriving.
+    private long _seen;
+
+    private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
+
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            ReadResult read = await inner.ReadAsync(cancellationToken).ConfigureAwait(false);
+            if (Pass(read, out ReadResult passed))
+                return passed;
+        }
+    }
+
+    public override bool TryRead(out ReadResult result)
+    {
+        while (inner.TryRead(out ReadResult read))
+        {
+            if (Pass(read, out result))
+                return true;
+        }
+        result = default;
+        return false;
+    }
+
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        if (!_isOver)
+            _seen -= _given.Slice(0, consumed).Length;
+        inner.AdvanceTo(consumed, examined);
+    }
+
+    public override void CancelPendingRead() => inner.CancelPendingRead();
+
+    public override void Complete(Exception? exception = null) => inner.Complete(exception);
+
+    public override ValueTask CompleteAsync(Exception? exception = null) => inner.CompleteAsync(exception);
+
+    // Returns false if nothing can be passed on yet. The buffer has then been returned to the inner reader.
+    private bool Pass(ReadResult read, out ReadResult passed)
+    {
+        passed = read;
+        if (_isOver)
+            return true;
+        Look(read.Buffer);
+        if (_isOver || read.IsCompleted || read.IsCanceled)
+        {
+            _given = read.Buffer;
+            return true;
+        }
+        _given = read.Buffer.Slice(0, Math.Min(_seen, read.Buffer.Length));
+        passed = new ReadResult(_given, read.IsCanceled, read.IsCompleted);
+        if (!_given.IsEmpty)
+            return true;
+        inner.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+        return false;
+    }
+
+    private void Look(ReadOnlySequence<byte> buffer)
+    {
+        if (!_isBegun)
+        {
+            if (buffer.Length < Preface.Length)
+                return;
+            _isBegun = true;
+            _isOver = !buffer.Slice(0, Preface.Length).ToArray().AsSpan().SequenceEqual(Preface);
+            _seen = Preface.Length;
+        }
+        Span<byte> header = stackalloc byte[FrameHeaderBytes];
+        while (!_isOver && buffer.Length - _seen >= FrameHeaderBytes)
+        {
+            buffer.Slice(_seen, FrameHeaderBytes).CopyTo(header);
+            int length = (header[0] << 16) | (header[1] << 8) | header[2];
+            if (header[3] == HeadersFrame)
+            {
+                // Hold back a HEADERS frame until it is complete.
+                if (buffer.Length - _seen - FrameHeaderBytes < length)
+                    return;
+                // Later requests refer to the first one's host by index, but repeat it once HPACK has evicted it. So keep repairing.
+                _isMending |= Mend(buffer.Slice(_seen + FrameHeaderBytes, length), header[4]);
+                _isOver = !_isMending;
+            }
+            _seen += FrameHeaderBytes + length;
+        }
+    }
+
+    private static bool Mend(ReadOnlySequence<byte> frame, byte flags)
+    {
+        int start = ((flags & Padded) != 0 ? 1 : 0) + ((flags & Prioritized) != 0 ? 5 : 0);
+        if (start > frame.Length)
+            return false;
+        byte[] block = frame.Slice(start).ToArray();
+        if (!AuthorityRepair.Mend(block))
+            return false;
+        // Writing in place is safe: only this connection uses the buffers, and nothing else has read them yet.
+        int at = 0;
+        foreach (ReadOnlyMemory<byte> part in frame.Slice(start))
+        {
+            block.AsSpan(at, part.Length).CopyTo(MemoryMarshal.AsMemory(part).Span);
+            at += part.Length;
+        }
+        return true;
+    }
+}

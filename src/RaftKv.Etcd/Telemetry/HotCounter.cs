@@ -1,0 +1,20 @@
+using Prometheus;
+
+namespace RaftKv.Etcd.Telemetry;
+
+/// <summary>A cheap counter for hot paths. Its value is copied to the Prometheus metric at scrape time.</summary>
+internal sealed class HotCounter(ICounter metric)
+{
+    // Each stripe has its own cache line, to avoid contention between processors.
+    private const int CountersPerLine = 8;
+    private static readonly int Lines = Math.Min(Environment.ProcessorCount, 8);
+
+    private readonly long[] _counters = new long[(Lines + 1) * CountersPerLine];
+
+    public long Value => _counters.Sum();
+
+    // Skip the first cache line. It holds the array's length, which every processor reads.
+    public void Add(long count = 1) => Interlocked.Add(ref _counters[(Thread.GetCurrentProcessorId() % Lines + 1) * CountersPerLine], count);
+
+    public void Tell() => metric.IncTo(Value);
+}

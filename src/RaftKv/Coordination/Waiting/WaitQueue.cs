@@ -1,0 +1,257 @@
+using System.Globalization;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>
+/// The wait queue of one name: the keys <c>name/lease</c>, with the lease ID in lower-case hexadecimal, ordered by create revision. etcd's
+/// <c>concurrency</c> package uses the same layout, so its clients share the queue.
+/// </summary>
+/// <param name="store">The store.</param>
+/// <param name="leases">The leases of this process.</param>
+/// <param name="localWaiters">The wait queue keys of this process.</param>
+/// <param name="admission">Limits the waiters of this process.</param>
+/// <param name="name">The primitive's name.</param>
+internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWaiters localWaiters, Admission admission, string name)
+{
+    // Small pages include values, which saves a second read from etcd 3.7. Larger ones do not, because the application's records may be large.
+    private const int PageWithValuesMax = 4;
+    private const int PageGrowth = 4;
+
+    private readonly byte[] _prefix = KeyRange.Bytes(name + "/");
+
+    private enum WaitResult
+    {
+        Acquired,
+
+        TimedOut,
+
+        /// <summary>The key or its lease was lost, for example during a process pause. The caller must enter the queue again.</summary>
+        Lost,
+    }
+
+    /// <summary>The range of the wait queue. It may also contain the application's records, and the queues of longer names.</summary>
+    public KeyRange Keys => KeyRange.Prefix(_prefix);
+
+    /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value belongs to this wait queue.</summary>
+    public bool IsOfLine(KeyValue pair) => IsDirectlyBelow(pair) && ContenderKey.Is(pair);
+
+    /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
+    public async ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, CancellationToken cancellationToken)
+    {
+        if (store is KeyValueStore || found.Items.Any(static pair => pair.Lease != 0)
+            || !found.Items.Any(pair => IsDirectlyBelow(pair) && ContenderKey.CouldBe(pair)))
+        {
+            return [.. found.Items.Where(IsOfLine)];
+        }
+        // etcd 3.7 omits the leases together with the values, unless it sorts by value.
+        RangeOptions withLeases = new()
+        {
+            SortBy = SortBy.Value,
+            KeysOnly = true,
+            CreateRevisionMin = found.Items.Min(static pair => pair.CreateRevision),
+            CreateRevisionMax = found.Items.Max(static pair => pair.CreateRevision),
+        };
+        RangeResult again = await store.RangeAsync(Keys, withLeases, cancellationToken).InPlace();
+        HashSet<string> contenders = [.. again.Items.Where(IsOfLine).Select(static pair => pair.KeyText)];
+        return [.. found.Items.Where(pair => contenders.Contains(pair.KeyText))];
+    }
+
+    /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
+    /// <returns>The caller's entry, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
+    public async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
+        WaitRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        // Callers that never wait have a queue of their own, so that waiters with the same name cannot block them.
+        using Admission.Ticket ticket = admission.Enqueue(rule == WaitRule.Unlimited ? name + "/" : name, isExclusive: rule == WaitRule.Exclusive);
+        if (!await ticket.WaitAsync(deadline, cancellationToken).InPlace())
+            return (null, true);
+        try
+        {
+            return await WaitInStoreAsync(new Waiter(rule, value, deadline, ticket), timeToLive, cancellationToken).InPlace();
+        }
+        catch (RaftKvException outage) when (outage.Error is RaftKvError.NoLeader or RaftKvError.Timeout)
+        {
+            ticket.ReportOutage(outage);
+            throw;
+        }
+    }
+
+    /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
+    public async ValueTask<bool> IsFreeAsync(WaitRule rule, CancellationToken cancellationToken)
+    {
+        (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: 0, isLocal: true, cancellationToken).InPlace();
+        if (rule.Next(Keys, line!) is null)
+            return true;
+        // This member may not have applied a release yet.
+        (line, _) = await ReadOlderAsync(rule, own: 0, isLocal: false, cancellationToken).InPlace();
+        return rule.Next(Keys, line!) is null;
+    }
+
+    /// <summary>The oldest key of the queue with its value, or null if the queue is empty; and the revision of the read.</summary>
+    public async ValueTask<(KeyValue? First, long Revision)> FirstAsync(CancellationToken cancellationToken)
+    {
+        for (int limit = 1; ; limit = Grow(limit))
+        {
+            RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, Limit = limit, KeysOnly = limit > PageWithValuesMax };
+            RangeResult found = await store.RangeAsync(Keys, oldestFirst, cancellationToken).InPlace();
+            if (await ContendersAsync(found, oldestFirst, cancellationToken).InPlace() is not [var first, ..])
+            {
+                if (found.More)
+                    continue;
+                return (null, found.Revision);
+            }
+            KeyValue? whole = oldestFirst.KeysOnly ? await store.GetAsync(first.Key, cancellationToken: cancellationToken).InPlace() : first;
+            // The key may have been deleted between the two reads.
+            if (whole?.CreateRevision == first.CreateRevision)
+                return (whole, found.Revision);
+        }
+    }
+
+    private static int Grow(int limit) => (int)Math.Min(int.MaxValue, (long)limit * PageGrowth);
+
+    private bool IsDirectlyBelow(KeyValue pair) => !pair.Key.Span[_prefix.Length..].Contains((byte)'/');
+
+    private ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, RangeOptions read, CancellationToken cancellationToken) =>
+        read.KeysOnly ? ContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsOfLine)]);
+
+    private async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitInStoreAsync(
+        Waiter waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
+    {
+        for (bool isNew = false; ; isNew = true)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            HeldLease lease = await leases.TakeAsync(timeToLive, isNew, cancellationToken).InPlace();
+            bool isHeld = false;
+            try
+            {
+                (WaitResult result, Place? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
+                if (result == WaitResult.TimedOut)
+                    return (null, localWaiters.Find(blocker!) is not null);
+                isHeld = result == WaitResult.Acquired && place!.IsHeld;
+                if (isHeld)
+                {
+                    place!.IsAlone = waiter.Rule == WaitRule.Exclusive;
+                    return (place, false);
+                }
+            }
+            finally
+            {
+                // This also removes a key whose write has an unknown outcome.
+                if (!isHeld)
+                    await leases.GiveUpAsync(lease).InPlace();
+            }
+        }
+    }
+
+    private async ValueTask<(WaitResult Result, Place? Place, KeyValue? Blocker)> EnterAndWaitAsync(
+        HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
+        try
+        {
+            (Place? place, long count) = await EnterAsync(lease, waiter.Value, either.Token).InPlace();
+            if (place is null)
+                return (WaitResult.Lost, null, null);
+            waiter.Ticket.MarkEntered();
+            (WaitResult result, KeyValue? blocker) = waiter.Rule.IsFirst(count)
+                ? (WaitResult.Acquired, null)
+                : await WaitForOlderAsync(place, waiter, either.Token).InPlace();
+            return (result, place, blocker);
+        }
+        catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
+        {
+            // The lease expired unnoticed, in the pool or during a process pause.
+            return (WaitResult.Lost, null, null);
+        }
+        catch (OperationCanceledException) when (either.IsCancellationRequested)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            return (WaitResult.Lost, null, null);
+        }
+    }
+
+    // The write also counts the queue, so a caller that need not wait reads no keys. If the key exists, a delayed write of the lease's previous user
+    // created it.
+    private async ValueTask<(Place? Place, long Count)> EnterAsync(HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    {
+        byte[] key = [.. _prefix, .. KeyRange.Bytes(lease.Id.ToString("x", CultureInfo.InvariantCulture))];
+        TransactionResult? entered = await store.TryCommitAsync(
+            Transaction.When(Compare.CreateRevision(KeyRange.Single(key)).Equal(0)).Then(
+                Operation.Put(key, value, new PutOptions { Lease = lease.Id }),
+                Operation.Range(Keys, new RangeOptions { CountOnly = true })),
+            cancellationToken).InPlace();
+        if (entered is not { Succeeded: true })
+            return (null, 0);
+        Place place = new(store, leases, lease, key, entered.Revision);
+        place.Join(localWaiters);
+        return (place, ((RangeResult)entered.Results[1]).Count);
+    }
+
+    private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(Place place, Waiter waiter, CancellationToken cancellationToken)
+    {
+        (WaitRule rule, _, WaitDeadline deadline, Admission.Ticket ticket) = waiter;
+        long seen = place.Revision;
+        while (true)
+        {
+            // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
+            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, place.Revision, isLocal: true, cancellationToken).InPlace();
+            if (revision < seen)
+                (older, revision) = await ReadOlderAsync(rule, place.Revision, isLocal: false, cancellationToken).InPlace();
+            if (older is null)
+                return (WaitResult.Lost, null);
+            if (rule.Next(Keys, older) is not { } awaited)
+            {
+                bool isIntact = !rule.MustSignal(older) || await SignalAsync(place, cancellationToken).InPlace();
+                return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
+            }
+            ticket.MarkBlocked();
+            if (deadline.IsOver)
+                return (WaitResult.TimedOut, awaited.Before);
+            if (awaited.IsOne && localWaiters.Find(awaited.Before) is { } predecessor)
+            {
+                // An exclusive holder has no older keys, so after its release nothing blocks this caller.
+                if (await deadline.UntilGoneAsync(predecessor, cancellationToken).InPlace())
+                    return (WaitResult.Acquired, null);
+            }
+            else
+                await deadline.UntilChangedAsync(store, awaited.Keys, revision, awaited.OnlyDeletes, cancellationToken).InPlace();
+            seen = revision;
+        }
+    }
+
+    // Reads only as many keys as the rule needs, newest first. They are older than the key that was created at the revision 'own', or any keys for 0.
+    // The list is null if that key is not in the queue.
+    private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
+        WaitRule rule, long own, bool isLocal, CancellationToken cancellationToken)
+    {
+        for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = Grow(limit))
+        {
+            RangeOptions newestFirst = new()
+            {
+                SortBy = SortBy.CreateRevision,
+                Descending = true,
+                CreateRevisionMax = own,
+                Limit = limit,
+                KeysOnly = !rule.ReadsValues && limit > PageWithValuesMax,
+                Serializable = isLocal,
+            };
+            RangeResult found = await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace();
+            List<KeyValue> older = await ContendersAsync(found, newestFirst, cancellationToken).InPlace();
+            if (own != 0 && older.RemoveAll(pair => pair.CreateRevision == own) == 0)
+                return (null, found.Revision);
+            if (!found.More || rule.CanDecide(older))
+                return (older, found.Revision);
+        }
+    }
+
+    private async ValueTask<bool> SignalAsync(Place place, CancellationToken cancellationToken)
+    {
+        PutOptions kept = new() { Lease = place.Lease.Id, KeepsValue = true };
+        Transaction signal = Transaction.When(place.Guard, place.LeaseGuard).Then(Operation.Put(place.Key, default, kept));
+        return await store.TryCommitAsync(signal, cancellationToken).InPlace() is null or { Succeeded: true };
+    }
+
+    private sealed record Waiter(WaitRule Rule, ReadOnlyMemory<byte> Value, WaitDeadline WaitDeadline, Admission.Ticket Ticket);
+}
