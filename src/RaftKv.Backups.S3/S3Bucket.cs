@@ -21,7 +21,8 @@ internal sealed class S3Bucket(Lazy<IAmazonS3> client, string bucket, string pre
     protected override async Task UploadAsync(string key, IEnumerable<ArraySegment<byte>> parts, CancellationToken cancellationToken)
     {
         string upload = (await RequestAsync(
-            "write to", request => client.Value.InitiateMultipartUploadAsync(bucket, key, request.Token), cancellationToken).ConfigureAwait(false)).UploadId;
+            "write to", request => client.Value.InitiateMultipartUploadAsync(bucket, key, request.Token), cancellationToken)
+            .ConfigureAwait(false)).UploadId;
         try
         {
             CompleteMultipartUploadRequest complete = new() { BucketName = bucket, Key = key, UploadId = upload, PartETags = [] };

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using RaftKv.Backups;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire;
@@ -79,7 +80,7 @@ public static class EtcdTakeover
         StoreRecovery.Found(options, [], load =>
         {
             new DatabaseReader(snapshot.Database, load).Read(null, revisionBump);
-            load.FinishRestore();
+            RestoredState.Finish(load.Batch);
             LogPosition first = Position(1, 1);
             load.BeginUndecided(first);
             revision = load.Revision;

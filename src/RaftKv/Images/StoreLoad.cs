@@ -1,4 +1,3 @@
-using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
@@ -50,6 +49,9 @@ public sealed class StoreLoad : IDisposable
     public long Revision => _batch.Revision;
 
     internal IReadOnlyList<Command> Undecided => _undecided;
+
+    /// <summary>The open batch. It is valid until the next call of this class.</summary>
+    internal MvccWriteTransaction Batch => _batch;
 
     /// <summary>Adds a version or a deletion; see <see cref="MvccWriteTransaction.Load"/>. Add all versions before the first log entry.</summary>
     /// <exception cref="ArgumentException">The version is out of order, or its key is longer than <see cref="MvccStore.KeyBytesMax"/>.</exception>
@@ -139,9 +141,6 @@ public sealed class StoreLoad : IDisposable
         Commit(at);
         _isUndecided = true;
     }
-
-    /// <inheritdoc cref="RestoredState.Finish"/>
-    internal void FinishRestore() => RestoredState.Finish(_batch);
 
     /// <summary>Makes the state durable.</summary>
     internal void Complete()

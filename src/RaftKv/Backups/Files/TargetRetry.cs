@@ -38,6 +38,5 @@ internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? report
 
     // An application's target may throw the exceptions of any SDK, so unknown types count as transient.
     private static bool IsPermanent(Exception failure) => failure is TargetRefusedException or FileNotFoundException or DirectoryNotFoundException
-        or PathTooLongException or InvalidDataException or UnauthorizedAccessException or ArgumentException or NotSupportedException
-        or NotImplementedException;
+        or PathTooLongException or InvalidDataException or UnauthorizedAccessException or ArgumentException or NotSupportedException;
 }
