@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Messaging;
 using Orleans.Providers;
+using Orleans.Runtime;
 using Orleans.Runtime.Hosting;
 using Orleans.Serialization.Serializers;
 using Orleans.Storage;
@@ -28,7 +29,8 @@ public static class RaftKvOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
-        builder.Services.AddSingleton<IMembershipTable>(provider => new MembershipTable(store(provider), ClusterIdOf(provider)));
+        builder.Services.AddSingleton<IMembershipTable>(
+            provider => new MembershipTable(store(provider), provider.GetService<ILocalSiloDetails>()?.SiloAddress));
         return builder;
     }
 
@@ -39,8 +41,8 @@ public static class RaftKvOrleansExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         Func<IServiceProvider, ProviderStore> store = AddProvider(builder.Services, Options.DefaultName, configure);
-        builder.Services.AddSingleton<IGatewayListProvider>(provider => new GatewayList(
-            new MembershipTable(store(provider), ClusterIdOf(provider)), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
+        builder.Services.AddSingleton<IGatewayListProvider>(
+            provider => new GatewayList(store(provider), provider.GetRequiredService<IOptions<GatewayOptions>>().Value));
         return builder;
     }
 
@@ -97,6 +99,4 @@ public static class RaftKvOrleansExtensions
 
     private static TOptions OptionsOf<TOptions>(IServiceProvider provider, string name) =>
         provider.GetRequiredService<IOptionsMonitor<TOptions>>().Get(name);
-
-    private static string ClusterIdOf(IServiceProvider provider) => provider.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
 }

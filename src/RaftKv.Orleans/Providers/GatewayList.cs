@@ -4,22 +4,37 @@ using Orleans.Runtime;
 
 namespace RaftKv.Orleans.Providers;
 
-/// <summary>Gives Orleans clients the gateways of the active silos.</summary>
-internal sealed class GatewayList(MembershipTable table, GatewayOptions options) : IGatewayListProvider
+/// <summary>Gives Orleans clients the gateways of the active silos, provided that these silos use this store (<see cref="RollCall"/>).</summary>
+internal sealed class GatewayList(ProviderStore store, GatewayOptions options) : IGatewayListProvider
 {
+    private readonly MembershipKeys _keys = new(store, store.ClusterId);
+
+    // The revision of the roll call. It is 0 once the call was answered, because the store may later restart at a lower revision.
+    private long _calledAt;
+
     public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;
 
     public bool IsUpdatable => true;
 
     public Task InitializeGatewayListProvider() => InitializeGatewayListProviderAsync();
 
-    public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) =>
-        table.InitializeMembershipTableAsync(tryInitTableVersion: false, cancellationToken);
+    public Task InitializeGatewayListProviderAsync(CancellationToken cancellationToken = default) => store.RetryAsync(
+        async () => _calledAt = await new RollCall(store, _keys, store.MembershipOptions).CallAsClientAsync(cancellationToken).ConfigureAwait(false),
+        cancellationToken);
 
-    public async Task<IList<Uri>> GetGateways() =>
-    [
-        .. (await table.ReadAll().ConfigureAwait(false)).Members.Select(static row => row.Item1)
-            .Where(static silo => silo is { Status: SiloStatus.Active, ProxyPort: > 0 })
-            .Select(static silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation).ToGatewayUri()),
-    ];
+    public async Task<IList<Uri>> GetGateways()
+    {
+        long revision = await store.GetRevisionAsync(_keys.Version).ConfigureAwait(false);
+        StoredTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
+        if (!table.HasAnswer(_calledAt))
+            return [];
+        _calledAt = 0;
+        return
+        [
+            .. table.Rows.Where(row => !row.PredatesRestore(revision)).Select(static row => row.Entry)
+                .Where(static silo => silo is { Status: SiloStatus.Active, ProxyPort: > 0 })
+                .Select(static silo => SiloAddress.New(silo.SiloAddress.Endpoint.Address, silo.ProxyPort, silo.SiloAddress.Generation))
+                .Select(static gateway => gateway.ToGatewayUri()),
+        ];
+    }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Orleans;
 using Orleans.Runtime;
 using RaftKv.Transactions;
@@ -7,36 +8,33 @@ namespace RaftKv.Orleans.Providers;
 /// <summary>
 /// The membership table of one Orleans cluster. A heartbeat has its own key, so it changes no ETag, and an update of the row cannot undo it.
 /// </summary>
-internal sealed class MembershipTable(ProviderStore store, string clusterId) : IMembershipTable
+/// <param name="store">The store.</param>
+/// <param name="self">The local silo. Null if the table is used without a silo, such as by a tool.</param>
+internal sealed class MembershipTable(ProviderStore store, SiloAddress? self) : IMembershipTable, IDisposable
 {
-    private readonly string _root = RootOf(store, clusterId);
+    private readonly MembershipKeys _keys = new(store, store.ClusterId);
 
-    private string VersionKey => $"{_root}version";
-
-    private string RowPrefix => $"{_root}silos/";
+    [SuppressMessage("Usage", "CA2213", Justification = "A token source without a timer holds nothing.")]
+    private readonly CancellationTokenSource _stopping = new();
+    private Task? _answering;
 
     public Task InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
 
     // There is nothing to create: a missing version key is version 0.
-    public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default) =>
-        store.WaitForClusterAsync(cancellationToken);
+    public async Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default)
+    {
+        await store.WaitForClusterAsync(cancellationToken).ConfigureAwait(false);
+        if (self is null || _answering is not null)
+            return;
+        RollCall rollCall = new(store, _keys, store.MembershipOptions);
+        await store.RetryAsync(() => rollCall.EvictAbsentSilosAsync(self, cancellationToken), cancellationToken).ConfigureAwait(false);
+        _answering = Task.Run(() => rollCall.AnswerAsync(self, _stopping.Token), CancellationToken.None);
+    }
 
     public async Task<MembershipTableData> ReadAll()
     {
-        Dictionary<string, KeyValue> table = await ReadKeysAsync().ConfigureAwait(false);
-        List<Tuple<MembershipEntry, string>> rows = [];
-        foreach ((MembershipEntry entry, long revision) in RowsOf(table))
-        {
-            if (table.TryGetValue(HeartbeatKey(entry), out KeyValue? heartbeat)
-                && RowJson.Read(heartbeat, RowJson.Default.DateTime) is var time && time > entry.IAmAliveTime)
-            {
-                entry.IAmAliveTime = time;
-            }
-            rows.Add(Tuple.Create(entry, ProviderStore.ETagOf(revision)));
-        }
-        KeyValue? version = table.GetValueOrDefault(VersionKey);
-        int number = version is null ? 0 : RowJson.Read(version, RowJson.Default.Int32);
-        return new MembershipTableData(rows, new TableVersion(number, ProviderStore.ETagOf(version?.ModRevision ?? 0)));
+        StoredTable table = new(_keys, await store.ListAsync(_keys.All).ConfigureAwait(false));
+        return new MembershipTableData([.. table.Rows.Select(static row => Tuple.Create(row.Entry, row.ETag))], table.Version);
     }
 
     public async Task<MembershipTableData> ReadRow(SiloAddress key)
@@ -45,15 +43,13 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
         return table.TryGet(key) is { } row ? new MembershipTableData(row, table.Version) : new MembershipTableData(table.Version);
     }
 
-    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) =>
-        WriteRowAsync(entry, tableVersion, Compare.Version(RowKey(entry)).Equal(0));
+    public Task<bool> InsertRow(MembershipEntry entry, TableVersion tableVersion) => WriteRowAsync(entry, _keys.InsertRow(entry, tableVersion));
 
     public Task<bool> UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) =>
-        WriteRowAsync(entry, tableVersion, Exists(entry), ProviderStore.Matches(RowKey(entry), etag));
+        WriteRowAsync(entry, _keys.UpdateRow(entry, etag, tableVersion));
 
-    // The condition prevents a removed silo's late heartbeat from leaving an orphaned key.
-    public Task UpdateIAmAlive(MembershipEntry entry) => store.WriteAsync(
-        Transaction.When(Exists(entry)).Then(Operation.Put(HeartbeatKey(entry), entry.IAmAliveTime, RowJson.Default.DateTime)), HeartbeatKey(entry));
+    public Task UpdateIAmAlive(MembershipEntry entry) =>
+        store.WriteAsync(_keys.WriteHeartbeat(entry.SiloAddress, entry.IAmAliveTime), _keys.Heartbeat(entry.SiloAddress));
 
     public async Task CleanupDefunctSiloEntries(DateTimeOffset beforeDate)
     {
@@ -62,38 +58,18 @@ internal sealed class MembershipTable(ProviderStore store, string clusterId) : I
             DateTime[] updates = [entry.StartTime, entry.IAmAliveTime, .. entry.SuspectTimes!.Select(static vote => vote.Item2)];
             if (entry.Status != SiloStatus.Dead || updates.Max() >= beforeDate.UtcDateTime)
                 continue;
-            Transaction removal = Transaction.When(ProviderStore.Matches(RowKey(entry), etag))
-                .Then(Operation.Delete(RowKey(entry)), Operation.Delete(HeartbeatKey(entry)), Operation.Delete(ShutdownKey(entry)));
-            await store.WriteAsync(removal, RowKey(entry)).ConfigureAwait(false);
+            SiloAddress silo = entry.SiloAddress;
+            Transaction removal = Transaction.When(ProviderStore.Matches(_keys.Row(silo), etag))
+                .Then(Operation.Delete(_keys.Row(silo)), Operation.Delete(_keys.Heartbeat(silo)), Operation.Delete(_keys.Shutdown(silo)));
+            await WriteRowAsync(entry, removal).ConfigureAwait(false);
         }
     }
 
     public Task DeleteMembershipTableEntries(string clusterId) =>
-        store.WriteAsync(Transaction.Always(Operation.Delete(KeyRange.Prefix(RootOf(store, clusterId)))), RootOf(store, clusterId));
+        store.WriteAsync(Transaction.Always(Operation.Delete(new MembershipKeys(store, clusterId).All)), $"the membership table of {clusterId}");
 
-    private static string RootOf(ProviderStore store, string clusterId) => $"{store.Root}members/{KeyParts.Escape(clusterId)}/";
+    public void Dispose() => _stopping.Cancel();
 
-    private string RowKey(MembershipEntry entry) => RowPrefix + entry.SiloAddress.ToParsableString();
-
-    private string HeartbeatKey(MembershipEntry entry) => $"{_root}heartbeats/{entry.SiloAddress.ToParsableString()}";
-
-    // Only silos of release dc9170f0 write this key.
-    private string ShutdownKey(MembershipEntry entry) => $"{_root}shutdowns/{entry.SiloAddress.ToParsableString()}";
-
-    private Compare Exists(MembershipEntry entry) => Compare.Version(RowKey(entry)).Greater(0);
-
-    private async Task<Dictionary<string, KeyValue>> ReadKeysAsync() =>
-        (await store.ListAsync(KeyRange.Prefix(_root)).ConfigureAwait(false)).ToDictionary(static pair => pair.KeyText);
-
-    private IEnumerable<(MembershipEntry Entry, long Revision)> RowsOf(Dictionary<string, KeyValue> table) => table.Values
-        .Where(pair => pair.KeyText.StartsWith(RowPrefix, StringComparison.Ordinal))
-        .Select(static row => (RowJson.Read(row, RowJson.Default.SiloRow).ToEntry(), row.ModRevision));
-
-    private async Task<bool> WriteRowAsync(MembershipEntry entry, TableVersion version, params Compare[] conditions)
-    {
-        Transaction write = Transaction.When([ProviderStore.Matches(VersionKey, version.VersionEtag), .. conditions]).Then(
-            Operation.Put(RowKey(entry), SiloRow.Of(entry), RowJson.Default.SiloRow),
-            Operation.Put(VersionKey, version.Version, RowJson.Default.Int32));
-        return (await store.WriteAsync(write, RowKey(entry)).ConfigureAwait(false)).Succeeded;
-    }
+    private async Task<bool> WriteRowAsync(MembershipEntry entry, Transaction write) =>
+        (await store.WriteAsync(write, _keys.Row(entry.SiloAddress)).ConfigureAwait(false)).Succeeded;
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
@@ -18,7 +19,14 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
 {
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(250);
 
-    private readonly IKeyValueStore _store = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
+    /// <summary>The store itself, for the steps of <see cref="RetryAsync"/>.</summary>
+    public IKeyValueStore Store { get; } = services.GetRequiredKeyedService<IKeyValueStore>(options.StoreKey);
+
+    public string ClusterId => services.GetRequiredService<IOptions<ClusterOptions>>().Value.ClusterId;
+
+    public ClusterMembershipOptions MembershipOptions => services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value;
+
+    public ILogger Logger => services.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
 
     /// <summary>The prefix of all keys of this Orleans service.</summary>
     public string Root { get; } = $"{options.KeyPrefix}{KeyParts.Escape(services.GetRequiredService<IOptions<ClusterOptions>>().Value.ServiceId)}/";
@@ -32,21 +40,25 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
         string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : -1);
 
     /// <summary>Waits for a quorum, which can take much longer than one request when all silos start together.</summary>
-    public async Task WaitForClusterAsync(CancellationToken cancellationToken)
+    public Task WaitForClusterAsync(CancellationToken cancellationToken) =>
+        RetryAsync(() => Store.GetAsync(Root, cancellationToken: cancellationToken).AsTask(), cancellationToken);
+
+    /// <summary>Runs a step of the startup, and repeats it while the cluster is unavailable.</summary>
+    public async Task RetryAsync(Func<Task> step, CancellationToken cancellationToken)
     {
         RequireOwnPort();
-        TimeSpan timeout = services.GetRequiredService<IOptions<ClusterMembershipOptions>>().Value.MaxJoinAttemptTime;
+        TimeSpan timeout = MembershipOptions.MaxJoinAttemptTime;
         long start = TimeProvider.System.GetTimestamp();
         for (string? logged = null; ;)
         {
             try
             {
-                await _store.GetAsync(Root, cancellationToken: cancellationToken).ConfigureAwait(false);
+                await step().ConfigureAwait(false);
                 return;
             }
-            catch (RaftKvException failure) when (Outages.IsPassing(_store, failure))
+            catch (Exception failure) when (Outages.IsPassing(Store, failure))
             {
-                string reason = (_store as KeyValueStore)?.Status.NotReadyReason ?? failure.Message;
+                string reason = (Store as KeyValueStore)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(start) >= timeout)
                 {
                     throw new OrleansException(
@@ -54,21 +66,25 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
                         + "If replicas wait for each other, start them in parallel.");
                 }
                 if (reason != logged)
-                    LogWaiting(services.GetRequiredService<ILogger<KeyValueStore>>(), logged = reason);
+                    LogWaiting(Logger, logged = reason);
             }
             await Task.Delay(Pause, cancellationToken).ConfigureAwait(false);
         }
     }
 
-    public Task<KeyValue?> GetAsync(string key) => CallAsync(() => _store.GetAsync(key), $"read {key}");
+    public Task<KeyValue?> GetAsync(string key) => CallAsync(() => Store.GetAsync(key), $"read {key}");
+
+    /// <summary>Reads the store's current revision, by way of a key that the caller may read.</summary>
+    public async Task<long> GetRevisionAsync(string key) =>
+        (await CallAsync(() => Store.RangeAsync(KeyRange.Single(key)), $"read {key}").ConfigureAwait(false)).Revision;
 
     /// <summary>Reads a range at one revision, page by page.</summary>
-    public Task<List<KeyValue>> ListAsync(KeyRange range) => CallAsync(() => _store.EnumerateAsync(range).ToListAsync(), $"read {range}");
+    public Task<List<KeyValue>> ListAsync(KeyRange range) => CallAsync(() => Store.EnumerateAsync(range).ToListAsync(), $"read {range}");
 
     /// <param name="transaction">The write.</param>
     /// <param name="subject">What is written, for the error message.</param>
     public Task<TransactionResult> WriteAsync(Transaction transaction, string subject) =>
-        CallAsync(() => _store.TransactAsync(transaction), $"write {subject}", isWrite: true);
+        CallAsync(() => Store.TransactAsync(transaction), $"write {subject}", isWrite: true);
 
     // Orleans sends exceptions to callers on other silos and to clients, which may not know RaftKv's types. So there is no inner exception.
     private static async Task<T> CallAsync<T>(Func<ValueTask<T>> call, string action, bool isWrite = false)

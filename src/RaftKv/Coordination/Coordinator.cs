@@ -15,13 +15,14 @@ internal sealed class Coordinator
         _leases = leases;
         LocalWaiters localWaiters = new();
         Admission admission = new(store);
+        RestoredLeases restored = new(store, time);
         Locks = new Locks(time, Line);
         Semaphores = new Semaphores(time, Line);
-        Elections = new Elections(store, time, Line);
+        Elections = new Elections(store, time, restored, Line);
         Barriers = new Barriers(store, time, Line);
         Counters = new Counters(store);
         Queues = new Queues(store, time, leases, Line);
-        Services = new Services(store, time, Line);
+        Services = new Services(store, time, restored, Line);
         Transactions = new OptimisticRunner(store, time);
 
         WaitQueue Line(string name) => new(store, leases, localWaiters, admission, name);

@@ -118,10 +118,10 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     {
         MembershipEntry hidden = Entry(2);
         hidden.ProxyPort = 0;
-        await InsertAsync(Entry(1), hidden, Entry(3, SiloStatus.Joining), Entry(4, SiloStatus.ShuttingDown), Entry(5, SiloStatus.Dead));
         IGatewayListProvider gateways = Silo().GetRequiredService<IGatewayListProvider>();
-
         await gateways.InitializeGatewayListProviderAsync();
+
+        await InsertAsync(Entry(1), hidden, Entry(3, SiloStatus.Joining), Entry(4, SiloStatus.ShuttingDown), Entry(5, SiloStatus.Dead));
 
         Assert.Equal([new Uri("gwy.tcp://127.0.0.1:30001/7")], await gateways.GetGatewaysAsync());
     }

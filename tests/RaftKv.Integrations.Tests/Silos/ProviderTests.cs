@@ -23,7 +23,8 @@ public abstract class ProviderTests(bool isRemote) : IAsyncLifetime
         GC.SuppressFinalize(this);
     }
 
-    protected IServiceProvider Silo(string service = "shop", string cluster = "blue", IKeyValueStore? store = null)
+    protected IServiceProvider Silo(
+        string service = "shop", string cluster = "blue", IKeyValueStore? store = null, SiloAddress? self = null, TimeSpan wait = default)
     {
         Builder builder = new();
         ((ISiloBuilder)builder).UseRaftKvClustering().UseRaftKvReminderService().AddRaftKvGrainStorage("s");
@@ -31,10 +32,16 @@ public abstract class ProviderTests(bool isRemote) : IAsyncLifetime
         if (this is GrainStorageTests)
             builder.Services.AddSerializer().AddSingleton<IGrainStorageSerializer, OrleansGrainStorageSerializer>();
         builder.Services.AddSingleton(store ?? Test.Store)
-            .Configure<ClusterOptions>(options => (options.ServiceId, options.ClusterId) = (service, cluster));
+            .Configure<ClusterOptions>(options => (options.ServiceId, options.ClusterId) = (service, cluster))
+            .Configure<ClusterMembershipOptions>(options => (options.IAmAliveTablePublishTimeout, options.ProbeTimeout) = (wait, wait));
+        if (self is not null)
+            builder.Services.AddSingleton<ILocalSiloDetails>(new Details("silo", cluster, "host", self, self));
         _providers.Add(builder.Services.BuildServiceProvider());
         return _providers[^1];
     }
+
+    private sealed record Details(string Name, string ClusterId, string DnsHostName, SiloAddress SiloAddress, SiloAddress GatewayAddress)
+        : ILocalSiloDetails;
 
     private sealed class Builder : ISiloBuilder, IClientBuilder
     {

@@ -39,6 +39,33 @@ public sealed class SiloLifetimeTests
         Assert.Contains($"\"status\":{(int)SiloStatus.Dead}", row.ValueText, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(StoreRecovery.RevisionBump)]
+    [InlineData(0)]
+    public async Task A_silo_on_a_restored_or_cloned_store_takes_no_calls_of_the_original(long revisionBump)
+    {
+        await using TestStore original = await TestStore.StartAsync();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        AddSilo(builder).AddSingleton(original.Store);
+        using IHost production = builder.Build();
+        await production.StartAsync();
+        await using KeyValueStore copy = await original.CopyAsync(revisionBump);
+        builder = Host.CreateEmptyApplicationBuilder(null);
+        AddSilo(builder).AddSingleton<IKeyValueStore>(copy).Configure<ClusterMembershipOptions>(options =>
+            (options.IAmAliveTablePublishTimeout, options.ProbeTimeout) = (TimeSpan.FromMilliseconds(500), TimeSpan.FromMilliseconds(500)));
+        using IHost drill = builder.Build();
+
+        await drill.StartAsync();
+        for (int index = 0; index < 30; index++)
+            await production.Services.GetRequiredService<IGrainFactory>().GetGrain<INoteGrain>($"{index}").SaveAsync();
+
+        KeyRange states = KeyRange.Prefix("orleans/default/state/");
+        Assert.Equal((30, 0), (await original.Member.CountAsync(states), await copy.CountAsync(states)));
+        Assert.All([production, drill], host => Assert.Single(
+            host.Services.GetRequiredService<IClusterMembershipService>().CurrentSnapshot.Members.Values, silo => silo.Status == SiloStatus.Active));
+        await Task.WhenAll(drill.StopAsync(), production.StopAsync());
+    }
+
     [Fact]
     public async Task Cleanup_leaves_no_key_of_a_stopped_silo()
     {

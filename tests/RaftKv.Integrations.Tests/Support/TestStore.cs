@@ -48,6 +48,34 @@ internal sealed class TestStore : IAsyncDisposable
         await _server.StartAsync();
     }
 
+    /// <summary>Replaces the store, also behind the client if there is one.</summary>
+    public async Task ReplaceAsync(KeyValueStore member)
+    {
+        if (_client is not null)
+        {
+            await ServeAsync(member);
+            return;
+        }
+        await Member.DisposeAsync();
+        Member = member;
+    }
+
+    /// <summary>Opens a restored backup of the store. Without a revision bump, it resembles a clone of the data directory.</summary>
+    public async Task<KeyValueStore> CopyAsync(long revisionBump = StoreRecovery.RevisionBump)
+    {
+        MemoryDirectory disk = new();
+        await RestoreAsync(new KeyValueStoreOptions { Storage = disk }, revisionBump);
+        return await OpenAsync(disk);
+    }
+
+    public async Task RestoreAsync(KeyValueStoreOptions member, long revisionBump = StoreRecovery.RevisionBump)
+    {
+        using MemoryStream backup = new();
+        await Member.BackupAsync(backup);
+        backup.Position = 0;
+        StoreRecovery.Restore(member, backup, revisionBump);
+    }
+
     public async Task<string[]> KeysAsync() => await Member.EnumerateAsync(KeyRange.All).Select(pair => pair.KeyText).ToArrayAsync();
 
     public async ValueTask DisposeAsync()

@@ -9,11 +9,12 @@ public sealed class Elections
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
     private readonly WaitDeadline _endless;
+    private readonly RestoredLeases _restored;
     private readonly Func<string, WaitQueue> _line;
 
-    internal Elections(IKeyValueStore store, TimeProvider time, Func<string, WaitQueue> line)
+    internal Elections(IKeyValueStore store, TimeProvider time, RestoredLeases restored, Func<string, WaitQueue> line)
     {
-        (_store, _time, _line) = (store, time, line);
+        (_store, _time, _restored, _line) = (store, time, restored, line);
         _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
 
@@ -45,7 +46,7 @@ public sealed class Elections
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<ElectedLeader?> GetLeaderAsync(string name, CancellationToken cancellationToken = default)
     {
-        (KeyValue? first, _) = await Line(name).FirstAsync(cancellationToken).InPlace();
+        (KeyValue? first, _) = await ReadLeaderAsync(Line(name), cancellationToken).InPlace();
         return first is null ? null : new ElectedLeader(first);
     }
 
@@ -65,7 +66,7 @@ public sealed class Elections
         while (true)
         {
             (KeyValue? first, long revision) = await HoldRules.InsistAsync(
-                () => line.FirstAsync(cancellationToken), _time, cancellationToken).ConfigureAwait(false);
+                () => ReadLeaderAsync(line, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             if (first is not null && first.ModRevision != last)
             {
                 last = first.ModRevision;
@@ -74,6 +75,16 @@ public sealed class Elections
             // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange keys = first is null ? line.Keys : KeyRange.Single(first.Key);
             await Changes.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private async ValueTask<(KeyValue? First, long Revision)> ReadLeaderAsync(WaitQueue line, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            (KeyValue? first, long revision) = await line.FirstAsync(cancellationToken).InPlace();
+            if (first is null || await _restored.ConfirmAsync([first], revision, cancellationToken).InPlace())
+                return (first, revision);
         }
     }
 

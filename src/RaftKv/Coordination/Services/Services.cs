@@ -7,9 +7,11 @@ public sealed class Services
 {
     private readonly IKeyValueStore _store;
     private readonly TimeProvider _time;
+    private readonly RestoredLeases _restored;
     private readonly Func<string, WaitQueue> _line;
 
-    internal Services(IKeyValueStore store, TimeProvider time, Func<string, WaitQueue> line) => (_store, _time, _line) = (store, time, line);
+    internal Services(IKeyValueStore store, TimeProvider time, RestoredLeases restored, Func<string, WaitQueue> line) =>
+        (_store, _time, _restored, _line) = (store, time, restored, line);
 
     /// <summary>Registers an instance of a service. It stays registered until the result is disposed or its lease expires.</summary>
     /// <param name="name">The service's name.</param>
@@ -65,8 +67,13 @@ public sealed class Services
     private async ValueTask<(IReadOnlyList<ServiceInstance> Instances, long Revision)> ReadAsync(
         WaitQueue line, CancellationToken cancellationToken)
     {
-        RangeResult found = await _store.RangeAsync(line.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
-        return ([.. found.Items.Where(line.IsOfLine).Select(pair => new ServiceInstance(pair))], found.Revision);
+        while (true)
+        {
+            RangeResult found = await _store.RangeAsync(line.Keys, new RangeOptions { SortBy = SortBy.CreateRevision }, cancellationToken).InPlace();
+            KeyValue[] instances = [.. found.Items.Where(line.IsOfLine)];
+            if (await _restored.ConfirmAsync(instances, found.Revision, cancellationToken).InPlace())
+                return ([.. instances.Select(pair => new ServiceInstance(pair))], found.Revision);
+        }
     }
 
     private WaitQueue Line(string name)

@@ -154,9 +154,14 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     }
 
     /// <summary>Whether a replica is known to have stopped, without probing its member.</summary>
+    /// <remarks>
+    /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They lie a revision bump in the past. If a
+    /// running replica's declaration gets that old and is deleted, the replica stores it again.
+    /// </remarks>
     public bool HasEnded(Declaration declared) => declared.Member == _host.Node.Status.NodeId.Value
         ? !hub.Runners.Any(runner => runner.Id == declared.Replica && runner.LatestVersion is not null)
-        : _host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declared.Member);
+        : _host.Signal.Revision - declared.StoredAt >= StoreRecovery.RevisionBump
+            || (_host.Node.Members.List() is { Count: > 0 } members && members.All(member => member.NodeId.Value != declared.Member));
 
     private async Task ExtendSchemaAsync()
     {

@@ -1,0 +1,129 @@
+using Microsoft.Extensions.Logging;
+using Orleans.Configuration;
+using Orleans.Runtime;
+using RaftKv.Hosting.Running;
+using RaftKv.Watch;
+
+namespace RaftKv.Orleans.Providers;
+
+/// <summary>
+/// Verifies that the silos in the membership table use this store. A restored or cloned store lists the silos of the original, which may still run.
+/// Orleans would connect to them, and they would send calls to grains that save their state in the copy.
+/// </summary>
+/// <remarks>
+/// The caller writes the roll-call key, and each silo answers with a heartbeat. One answer proves the whole table, because the answering silo
+/// verified the table when it joined. Silos of release dc9170f0 answer only with their periodic heartbeat, so the wait covers that period.
+/// </remarks>
+internal sealed partial class RollCall(ProviderStore provider, MembershipKeys keys, ClusterMembershipOptions options)
+{
+    private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
+    private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
+
+    private readonly IKeyValueStore _store = provider.Store;
+    private readonly TimeProvider _time = TimeProvider.System;
+    private readonly TimeSpan _timeout = options.IAmAliveTablePublishTimeout + options.ProbeTimeout;
+
+    /// <summary>Prepares the table for a joining silo: declares the other silos dead, unless they use this store.</summary>
+    public async Task EvictAbsentSilosAsync(SiloAddress self, CancellationToken cancellationToken)
+    {
+        long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        // Evicting the predecessors first lets silos with fixed addresses restart together without waiting for each other's old rows.
+        await EvictAsync(
+            self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(revision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
+            "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
+        long calledAt = await CallAsync(revision, cancellationToken).ConfigureAwait(false);
+        await EvictAsync(
+            self, table => table.HasAnswer(calledAt) ? null : table.LiveRows.FirstOrDefault(),
+            $"no silo has written to this store for {_timeout}", cancellationToken).ConfigureAwait(false);
+    }
+
+    /// <summary>Calls the roll for an Orleans client.</summary>
+    /// <returns>The revision to pass to <see cref="StoredTable.HasAnswer"/>. A client that cannot write gets 0, and trusts the table.</returns>
+    public async Task<long> CallAsClientAsync(CancellationToken cancellationToken)
+    {
+        long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            return await CallAsync(revision, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException refused) when (refused.Error is RaftKvError.AccessDenied or RaftKvError.NoSpace)
+        {
+            return 0;
+        }
+    }
+
+    /// <summary>Answers roll calls until the token is canceled or the store fails permanently.</summary>
+    public async Task AnswerAsync(SiloAddress self, CancellationToken stopping)
+    {
+        while (!stopping.IsCancellationRequested)
+        {
+            try
+            {
+                // The first heartbeat answers any call that was made while the watch was down.
+                WatchOptions from = new() { FromRevision = await WriteHeartbeatAsync().ConfigureAwait(false) + 1 };
+                await foreach (WatchBatch batch in _store.WatchAsync(KeyRange.Single(keys.RollCall), from, stopping).ConfigureAwait(false))
+                {
+                    if (batch.Events.Count > 0)
+                        await WriteHeartbeatAsync().ConfigureAwait(false);
+                }
+            }
+            catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
+            {
+                // Orleans' periodic heartbeat meets the same failure and logs it.
+                if (!Outages.IsPassing(_store, failure))
+                    return;
+            }
+            await Task.Delay(PauseMax, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        async Task<long> WriteHeartbeatAsync() =>
+            (await _store.TransactAsync(keys.WriteHeartbeat(self, _time.GetUtcNow().UtcDateTime), stopping).ConfigureAwait(false)).Revision;
+    }
+
+    [LoggerMessage(305, LogLevel.Warning, "Orleans is waiting up to {Timeout} for a heartbeat from one of the silos in the membership table")]
+    private static partial void LogWaiting(ILogger logger, TimeSpan timeout);
+
+    [LoggerMessage(306, LogLevel.Information, "The silo {Silo} was declared dead, because {Reason}")]
+    private static partial void LogEvicted(ILogger logger, SiloAddress silo, string reason);
+
+    // Returns 0 once a silo has answered. Returns the revision of the call if no silo is left to answer, or if the time is up.
+    private async Task<long> CallAsync(long revision, CancellationToken cancellationToken)
+    {
+        if (!AwaitsSilo(await ReadAsync(cancellationToken).ConfigureAwait(false)))
+            return revision;
+        long calledAt = (await _store.PutAsync(keys.RollCall, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+        long start = _time.GetTimestamp();
+        for (TimeSpan pause = PauseMin; _time.GetElapsedTime(start) < _timeout;)
+        {
+            await Task.Delay(pause, _time, cancellationToken).ConfigureAwait(false);
+            StoredTable table = await ReadAsync(cancellationToken).ConfigureAwait(false);
+            if (table.HasAnswer(calledAt))
+                return 0;
+            if (!AwaitsSilo(table))
+                break;
+            if (pause < PauseMax && (pause *= 2) >= PauseMax)
+                LogWaiting(provider.Logger, _timeout);
+        }
+        return calledAt;
+
+        bool AwaitsSilo(StoredTable table) => table.LiveRows.Any(row => !row.PredatesRestore(revision));
+    }
+
+    // Reads the table again after each write, because other silos may be joining too.
+    private async Task EvictAsync(SiloAddress self, Func<StoredTable, StoredTable.Row?> choose, string reason, CancellationToken cancellationToken)
+    {
+        while (await ReadAsync(cancellationToken).ConfigureAwait(false) is var table && choose(table) is var (entry, etag, _))
+        {
+            entry.Status = SiloStatus.Dead;
+            entry.AddSuspector(self, _time.GetUtcNow().UtcDateTime);
+            if ((await _store.TransactAsync(keys.UpdateRow(entry, etag, table.Version.Next()), cancellationToken).ConfigureAwait(false)).Succeeded)
+                LogEvicted(provider.Logger, entry.SiloAddress, reason);
+        }
+    }
+
+    private async Task<long> ReadRevisionAsync(CancellationToken cancellationToken) =>
+        (await _store.RangeAsync(KeyRange.Single(keys.Version), cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
+
+    private async Task<StoredTable> ReadAsync(CancellationToken cancellationToken) =>
+        new(keys, await _store.EnumerateAsync(keys.All, cancellationToken: cancellationToken).ToListAsync(cancellationToken).ConfigureAwait(false));
+}

@@ -1,0 +1,58 @@
+using System.Collections.Concurrent;
+using RaftKv.Leases;
+
+namespace RaftKv.Coordination;
+
+/// <summary>
+/// Keeps a restored store from reporting the service instances and leaders of the original cluster. Their leases are restored too, but only a holder
+/// that uses this store renews its lease here.
+/// </summary>
+/// <remarks>
+/// A key that was written a whole revision bump ago may be from before a restore. It may also be just old, so it cannot simply be hidden.
+/// </remarks>
+internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
+{
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(200);
+
+    // The etcd API rounds a lease's remaining time to seconds, and the leader expires a lease slightly late.
+    private static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(2);
+
+    // The revision at which each lease was confirmed. A confirmation ages like a key, because the store may be restored again.
+    private readonly ConcurrentDictionary<long, long> _confirmedAt = new();
+
+    /// <summary>Waits until the lease of each doubtful key is renewed or has expired. That takes up to about one time to live.</summary>
+    /// <returns>True if no key was doubtful. Otherwise, the caller must read the keys again.</returns>
+    public async ValueTask<bool> ConfirmAsync(IReadOnlyList<KeyValue> pairs, long revision, CancellationToken cancellationToken)
+    {
+        if (revision < StoreRecovery.RevisionBump)
+            return true;
+        long[] doubtful = [.. pairs.Where(IsDoubtful).Select(static pair => pair.Lease).Distinct()];
+        await Task.WhenAll(doubtful.Select(lease => ObserveAsync(lease, revision, cancellationToken))).InPlace();
+        return doubtful.Length == 0;
+
+        bool IsDoubtful(KeyValue pair) =>
+            pair.Lease != 0 && revision - Math.Max(pair.ModRevision, _confirmedAt.GetValueOrDefault(pair.Lease)) >= StoreRecovery.RevisionBump;
+    }
+
+    // A renewal shows as an expiry that has moved into the future.
+    private async Task ObserveAsync(long lease, long revision, CancellationToken cancellationToken)
+    {
+        long start = time.GetTimestamp();
+        TimeSpan? firstExpiry = null;
+        while (true)
+        {
+            TimeSpan askedAt = time.GetElapsedTime(start);
+            LeaseStatus? status = await store.Leases.GetAsync(lease, cancellationToken: cancellationToken).InPlace();
+            firstExpiry ??= time.GetElapsedTime(start) + status?.Remaining;
+            if (askedAt + status?.Remaining > firstExpiry + Tolerance)
+            {
+                _confirmedAt[lease] = revision;
+                return;
+            }
+            // Pause after the expiry too, because the lease's keys may be deleted slightly later.
+            await Task.Delay(Pause, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
+            if (status is null)
+                return;
+        }
+    }
+}
