@@ -1,52 +1,133 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using ZiggyCreatures.Caching.Fusion;
-using ZiggyCreatures.Caching.Fusion.MicrosoftHybridCache;
 
 namespace RaftKv.Caching;
 
 /// <summary>
-/// Wraps FusionCache's adapter to notify other replicas only of sets and removals. By default, FusionCache also notifies them when a factory has run.
-/// Without a second-level cache, the replicas would then evict each other's copies on every read.
+/// Implements <see cref="HybridCache"/> on FusionCache. FusionCache's own adapter differs from Microsoft's implementation in many details, which
+/// HybridCacheComparisonTests covers.
 /// </summary>
-internal sealed class LocalHybridCache(IFusionCache cache) : HybridCache, IDisposable
+internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : HybridCache, IDisposable
 {
     private static readonly FusionCacheEntryOptions Everywhere =
         new() { AllowBackgroundBackplaneOperations = false, ReThrowBackplaneExceptions = false };
 
     private static readonly FusionCacheEntryOptions Elsewhere = Everywhere.Duplicate().SetSkipMemoryCacheWrite(true);
 
-    private readonly FusionHybridCache _adapter = new(cache);
+    private static readonly FusionCacheEntryOptions Peek =
+        new() { SkipMemoryCacheWrite = true, SkipBackplaneNotifications = true, MemoryLockTimeout = TimeSpan.Zero };
 
-    public static FusionCacheOptions CreateOptions() => new()
+    private readonly WaitingCalls _waiting = new();
+
+    public static FusionCacheOptions CreateOptions(Action<FusionCacheOptions>? configure)
     {
-        CacheName = nameof(HybridCache),
-        DefaultEntryOptions = { Duration = TimeSpan.FromMinutes(5), SkipBackplaneNotifications = true },
-        // StoreBackplane recovers from failed notifications by clearing the caches, so FusionCache's retry queue is not needed.
-        EnableAutoRecovery = false,
-        EnableBestPracticesAdvisor = false,
-    };
+        // By default, FusionCache also notifies the other replicas when a factory has run. Without a second-level cache, the replicas would then
+        // evict each other's copies on every read.
+        FusionCacheEntryOptions defaults = new() { Duration = TimeSpan.FromMinutes(5), SkipBackplaneNotifications = true };
+        FusionCacheOptions options = new()
+        {
+            CacheName = nameof(HybridCache),
+            DefaultEntryOptions = defaults,
+            // The outbox repeats failed notifications, so FusionCache's retry queue is not needed.
+            EnableAutoRecovery = false,
+            EnableBestPracticesAdvisor = false,
+        };
+        configure?.Invoke(options);
+        if (options.DefaultEntryOptions != defaults)
+            options.DefaultEntryOptions = options.DefaultEntryOptions.Duplicate().SetSkipBackplaneNotifications(true);
+        // A removal by tag is stored as an entry, which a full memory cache must not reject.
+        options.TagsDefaultEntryOptions.Size = 0;
+        return options;
+    }
 
-    public override ValueTask<T> GetOrCreateAsync<TState, T>(
+    public override async ValueTask<T> GetOrCreateAsync<TState, T>(
         string key, TState state, Func<TState, CancellationToken, ValueTask<T>> factory, HybridCacheEntryOptions? options = null,
-        IEnumerable<string>? tags = null, CancellationToken cancellationToken = default) =>
-        _adapter.GetOrCreateAsync(key, state, factory, options, tags, cancellationToken);
+        IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        WaitingCalls.Call call = new(rules.FlagsOf(options));
+        bool mayCreate = !call.Flags.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData);
+        if (!rules.AcceptsKey<T>(key))
+            return mayCreate ? await factory(state, cancellationToken).ConfigureAwait(false) : default!;
+        if (!call.Flags.HasFlag(HybridCacheEntryFlags.DisableLocalCacheRead))
+        {
+            try
+            {
+                return mayCreate
+                    ? await _waiting.WaitAsync(key, call, cache.GetOrSetAsync<T>(key, CreateAsync, default, null, tags, cancellationToken))
+                        .ConfigureAwait(false)
+                    : (await PeekAsync<T>(key, cancellationToken).ConfigureAwait(false))!;
+            }
+            catch (InvalidCastException) when (!call.HasRunFactory)
+            {
+                // The entry has another type, which counts as a miss.
+            }
+        }
+        if (!mayCreate)
+            return default!;
+        ValueTask<T> created = cache.GetOrSetAsync<T>(key, CreateAsync, static entry => entry.SkipMemoryCacheRead = true, tags, cancellationToken);
+        return await _waiting.WaitAsync(key, call, created).ConfigureAwait(false);
+
+        async Task<T> CreateAsync(FusionCacheFactoryExecutionContext<T> context, CancellationToken token)
+        {
+            call.HasRunFactory = true;
+            if (call.Outcome is Task<T> shared)
+            {
+                // If the other call did cache its value, that value has been invalidated since, and must not return to the cache.
+                context.Options.SkipMemoryCacheWrite = shared.IsCompletedSuccessfully;
+                return await shared.ConfigureAwait(false);
+            }
+            Task<T> outcome = RunAsync(token);
+            await ((Task)outcome).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // A canceled caller must not fail the other callers.
+            if (!token.IsCancellationRequested)
+                _waiting.Share(key, call.Flags, outcome);
+            T value = await outcome.ConfigureAwait(false);
+            rules.Apply(context.Options, options, value);
+            return value;
+        }
+
+        async Task<T> RunAsync(CancellationToken token) => await factory(state, token).ConfigureAwait(false);
+    }
 
     // Sets locally first, and then invalidates the other replicas. Two replicas that set a key concurrently then cannot both keep their value.
     public override async ValueTask SetAsync<T>(
         string key, T value, HybridCacheEntryOptions? options = null, IEnumerable<string>? tags = null, CancellationToken cancellationToken = default)
     {
-        await _adapter.SetAsync(key, value, options, tags, CancellationToken.None).ConfigureAwait(false);
-        await WaitAsync(cache.RemoveAsync(key, Elsewhere, CancellationToken.None), cancellationToken).ConfigureAwait(false);
+        if (!rules.AcceptsKey<T>(key))
+            return;
+        bool fits = true;
+        await cache.SetAsync(key, value, entry => fits = rules.Apply(entry, options, value), tags, CancellationToken.None).ConfigureAwait(false);
+        Task invalidation = cache.RemoveAsync(key, fits ? Elsewhere : Everywhere, CancellationToken.None).AsTask();
+        await WaitAsync(invalidation, cancellationToken).ConfigureAwait(false);
     }
 
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
-        WaitAsync(cache.RemoveAsync(key, Everywhere, CancellationToken.None), cancellationToken);
+        WaitAsync(StartRemoval(key), cancellationToken);
+
+    // The base class removes one key after the other. The later keys would then stay cached while an earlier removal waits for the store.
+    public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
+        WaitAsync(Task.WhenAll((keys ?? []).Select(StartRemoval)), cancellationToken);
 
     public override ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
-        WaitAsync(_adapter.RemoveByTagAsync(tag, CancellationToken.None), cancellationToken);
+        WaitAsync(StartRemovalByTag(tag), cancellationToken);
+
+    public override ValueTask RemoveByTagAsync(IEnumerable<string> tags, CancellationToken cancellationToken = default) =>
+        WaitAsync(Task.WhenAll((tags ?? []).Select(StartRemovalByTag)), cancellationToken);
 
     public void Dispose() => cache.Dispose();
 
     // The caller has usually changed its data already, so an aborted request cancels only the wait and never the invalidation.
-    private static ValueTask WaitAsync(ValueTask invalidation, CancellationToken token) => new(invalidation.AsTask().WaitAsync(token));
+    private static ValueTask WaitAsync(Task invalidation, CancellationToken token) => new(invalidation.WaitAsync(token));
+
+    // GetOrDefault is used only if stale values are wanted. If the entry has a removed tag, it notifies all replicas, and waits for the store.
+    private ValueTask<T?> PeekAsync<T>(string key, CancellationToken token) => cache.DefaultEntryOptions.AllowStaleOnReadOnly
+        ? cache.GetOrDefaultAsync<T>(key, default, options: null, token)
+        : cache.GetOrSetAsync(key, default(T), Peek, tags: null, token);
+
+    private Task StartRemoval(string key) => cache.RemoveAsync(key, Everywhere, CancellationToken.None).AsTask();
+
+    // FusionCache applies a removal of the wildcard tag only on the other replicas.
+    private Task StartRemovalByTag(string tag) =>
+        tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : cache.RemoveByTagAsync(tag).AsTask();
 }

@@ -1,6 +1,8 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
 using RaftKv;
 using RaftKv.Caching;
 using RaftKv.Hosting;
@@ -19,50 +21,82 @@ public static class RaftKvCacheExtensions
     /// <param name="configure">Sets FusionCache's options. Entries expire after five minutes by default.</param>
     /// <param name="prefix">The prefix of the key that carries the notifications.</param>
     /// <remarks>
-    /// Values stay in each replica's memory, and are neither serialized nor shared. To add a distributed cache as a second level, use
-    /// <see cref="WithRaftKvBackplane"/> instead.
+    /// Values stay in each replica's memory, and are not shared. To add a distributed cache as a second level, use
+    /// <see cref="WithRaftKvBackplane"/> instead. The application's <see cref="HybridCacheOptions"/> and
+    /// <see cref="MemoryCacheOptions.SizeLimit"/> apply. An expiration in <see cref="HybridCacheOptions"/> overrides FusionCache's duration.
     /// </remarks>
     public static RaftKvBuilder AddHybridCache(
         this RaftKvBuilder builder, Action<FusionCacheOptions>? configure = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Action<IServiceProvider, IFusionCache> attach = AddBackplane(builder.Services, builder.Key, prefix);
+        Action<IServiceProvider, IFusionCache, LocalReset> attach = AddBackplane(builder.Services, builder.Key, prefix);
         builder.Services.AddSingleton<HybridCache>(provider =>
         {
-            FusionCacheOptions options = LocalHybridCache.CreateOptions();
-            configure?.Invoke(options);
-            FusionCache cache = new(options, logger: provider.GetService<ILogger<FusionCache>>());
-            attach(provider, cache);
-            return new LocalHybridCache(cache);
+            FusionCacheOptions options = LocalHybridCache.CreateOptions(configure);
+            // A size limit covers everything in the application's memory cache, so the entries must be stored there.
+            bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
+            LocalEntries entries = new(hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
+            FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());
+            attach(provider, cache, new LocalReset(cache, options, entries));
+            return new LocalHybridCache(cache, new EntryRules(provider, hasSizeLimit, LoggerOf(provider)));
         });
+        // Adds Microsoft's options, memory cache and serializers. It keeps the HybridCache that is already registered.
+        builder.Services.AddHybridCache();
         return builder;
     }
 
     /// <summary>Uses the application's <see cref="IKeyValueStore"/> as the backplane of a FusionCache.</summary>
-    /// <param name="builder">The cache. Tagging must not be disabled.</param>
+    /// <param name="builder">The cache.</param>
     /// <param name="storeKey">The service key of the store. Default null, for the store or client that is registered without a key.</param>
     /// <param name="prefix">The prefix of the key that carries the notifications.</param>
     /// <remarks>
-    /// A replica that may have missed a notification clears its cache. The first use of the cache waits up to two seconds for the store.
+    /// A replica that cannot catch up on missed notifications invalidates its in-memory copies. The first use of the cache waits up to two seconds
+    /// for the store.
     /// </remarks>
     public static IFusionCacheBuilder WithRaftKvBackplane(this IFusionCacheBuilder builder, string? storeKey = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        return builder.WithPostSetup(AddBackplane(builder.Services, storeKey, prefix));
+        Action<IServiceProvider, IFusionCache, LocalReset> attach = AddBackplane(builder.Services, storeKey, prefix);
+        (FusionCacheOptions? options, LocalEntries? entries) = (null, null);
+        // This action runs when the cache is built, so it also sees a memory cache that is chosen after this call.
+        builder.SetupOptionsAction += built =>
+        {
+            Func<IServiceProvider, IMemoryCache?> chosen = ChosenMemoryCache(builder);
+            (options, builder.UseRegisteredMemoryCache) = (built, false);
+            builder.MemoryCacheFactory = provider =>
+                (chosen(provider) ?? (builder.ThrowIfMissingMemoryCache ? null : CreateMemoryCache())) is { } memory
+                    ? entries = new LocalEntries(memory, isolatesKeys: false)
+                    : null!;
+        };
+        return builder.WithPostSetup((provider, cache) => attach(provider, cache, new LocalReset(cache, options!, entries
+            ?? throw new InvalidOperationException(
+                $"The cache '{cache.CacheName}' replaces SetupOptionsAction after WithRaftKvBackplane. Call WithRaftKvBackplane last."))));
     }
 
-    private static Action<IServiceProvider, IFusionCache> AddBackplane(IServiceCollection services, string? storeKey, string prefix)
+    private static Func<IServiceProvider, IMemoryCache?> ChosenMemoryCache(IFusionCacheBuilder builder)
+    {
+        if (builder.UseRegisteredMemoryCache)
+            return provider => provider.GetKeyedService<IMemoryCache>(builder.MemoryCacheServiceKey);
+        if (builder.MemoryCacheFactory is { } factory)
+            return factory;
+        return _ => builder.MemoryCache;
+    }
+
+    private static MemoryCache CreateMemoryCache() => new(new MemoryCacheOptions());
+
+    private static ILogger LoggerOf(IServiceProvider provider) => provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
+
+    private static Action<IServiceProvider, IFusionCache, LocalReset> AddBackplane(IServiceCollection services, string? storeKey, string prefix)
     {
         // Notifications contain cache keys.
         services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
         HistoryBound.Add(services, _ => storeKey);
-        return (provider, cache) =>
+        return (provider, cache, reset) =>
         {
             IKeyValueStore store = provider.GetKeyedService<IKeyValueStore>(storeKey) ?? throw new InvalidOperationException(
                 $"No store is registered for the backplane of the cache '{cache.CacheName}'. Call AddRaftKv or AddRaftKvClient. "
                 + "If the store has a key, pass it as storeKey.");
-            ILogger logger = provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
-            new StoreBackplane(store, prefix, cache, provider.GetService<TimeProvider>() ?? TimeProvider.System, logger).Attach();
+            new StoreBackplane(store, prefix, cache, reset, provider.GetService<TimeProvider>() ?? TimeProvider.System, LoggerOf(provider)).Attach();
         };
     }
 }

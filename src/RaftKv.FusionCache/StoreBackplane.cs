@@ -9,11 +9,11 @@ namespace RaftKv.Caching;
 
 /// <summary>
 /// A backplane on one key: each notification is a put, and every replica watches the key. FusionCache assumes that no notification is lost, so
-/// this class clears the cache whenever one may have been.
+/// this class repeats failed puts, resumes an interrupted watch, and resets the local copies if it cannot resume.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds nothing.")]
-internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix, IFusionCache cache, TimeProvider time, ILogger logger)
-    : IFusionCacheBackplane
+internal sealed partial class StoreBackplane(
+    IKeyValueStore store, string prefix, IFusionCache cache, LocalReset reset, TimeProvider time, ILogger logger) : IFusionCacheBackplane
 {
     private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
@@ -25,21 +25,16 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
     private readonly TaskCompletionSource<bool> _connectedInTime = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource<BackplaneSubscriptionOptions> _subscription = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile KeyValue? _received;
-    private bool _hasLostNotification;
+    private Outbox _outbox = null!;
 
-    /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to clear the cache.</summary>
+    // The revision up to which all notifications were received, or null before the first connection.
+    private long? _position;
+    private long? _resumedFrom;
+
+    /// <summary>Installs this backplane in the cache. Waits briefly for the store, so that a normal start does not have to reset the cache.</summary>
     public void Attach()
     {
-        try
-        {
-            cache.RemoveByTag([]);
-        }
-        catch (InvalidOperationException disabled)
-        {
-            throw new InvalidOperationException(
-                $"The cache '{cache.CacheName}' sets DisableTagging, but RaftKv's backplane needs tagging to clear the cache after an outage.",
-                disabled);
-        }
+        _outbox = new Outbox(PutAsync);
         cache.SetupBackplane(this);
         _ = Task.Run(RunAsync);
         _connectedInTime.Task.Wait(ConnectTimeMax);
@@ -62,7 +57,7 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
         PublishAsync(message, options, token).AsTask().GetAwaiter().GetResult();
 
     public ValueTask PublishAsync(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
-        new(PutAsync(BackplaneMessage.ToByteArray(message)).WaitAsync(token));
+        new(_outbox.SendAsync(message).WaitAsync(token));
 
     private static bool AreSame(KeyValue? one, KeyValue? other) =>
         one?.ModRevision == other?.ModRevision && (one is null || one.Value.Span.SequenceEqual(other!.Value.Span));
@@ -84,23 +79,13 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
     [LoggerMessage(302, LogLevel.Warning, "The cache {Cache} receives no invalidations, and may serve stale entries until it reconnects: {Reason}")]
     private static partial void LogInterrupted(ILogger logger, string cache, string reason);
 
-    [LoggerMessage(303, LogLevel.Information, "The cache {Cache} was cleared, because it may have missed an invalidation")]
-    private static partial void LogCleared(ILogger logger, string cache);
+    [LoggerMessage(303, LogLevel.Information, "The cache {Cache} has invalidated its in-memory copies, because it may have missed a notification")]
+    private static partial void LogReset(ILogger logger, string cache);
 
     private async ValueTask<byte[]> KeyAsync() => Encoding.UTF8.GetBytes(prefix + (await _subscription.Task.ConfigureAwait(false)).ChannelName);
 
-    private async Task PutAsync(byte[] notification)
-    {
-        try
-        {
-            await store.PutAsync(await KeyAsync().ConfigureAwait(false), notification).ConfigureAwait(false);
-        }
-        catch
-        {
-            Volatile.Write(ref _hasLostNotification, true);
-            throw;
-        }
-    }
+    private async Task PutAsync(byte[] notification) =>
+        await store.PutAsync(await KeyAsync().ConfigureAwait(false), notification).ConfigureAwait(false);
 
     private async Task RunAsync()
     {
@@ -112,12 +97,11 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
             try
             {
                 RangeResult start = await store.RangeAsync(KeyRange.Single(key), cancellationToken: _stopping.Token).ConfigureAwait(false);
-                (_received, logged) = (start.Items.SingleOrDefault(), null);
                 bool isReconnection = !_connectedInTime.TrySetResult(true);
-                if (isReconnection)
-                    await ClearAsync().ConfigureAwait(false);
+                long position = await ChoosePositionAsync(start, isReconnection, subscription).ConfigureAwait(false);
+                logged = null;
                 await subscription.ConnectHandlerAsync!(new BackplaneConnectionInfo(isReconnection)).ConfigureAwait(false);
-                await FollowAsync(key, start.Revision, subscription).ConfigureAwait(false);
+                await FollowAsync(key, position, subscription).ConfigureAwait(false);
             }
             catch (Exception failure)
             {
@@ -129,6 +113,20 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
             }
             await Task.Delay(Pause, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
+    }
+
+    // Resumes after the last received notification if possible. One attempt is enough: if it makes no progress, the history is compacted, belongs to
+    // another cluster, or cannot be watched.
+    private async Task<long> ChoosePositionAsync(RangeResult start, bool isReconnection, BackplaneSubscriptionOptions subscription)
+    {
+        KeyValue? stored = start.Items.SingleOrDefault();
+        bool hasMissed = _position is null ? isReconnection : !AreSame(stored, _received);
+        if (hasMissed && stored?.ModRevision > _position && _resumedFrom != _position)
+            return (_resumedFrom = _position).Value;
+        if (hasMissed)
+            await ResetAsync(subscription).ConfigureAwait(false);
+        (_received, _position) = (stored, start.Revision);
+        return start.Revision;
     }
 
     // Returns or throws when the watch can no longer be trusted.
@@ -160,9 +158,9 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
                 }
                 else
                 {
-                    await ClearAsync().ConfigureAwait(false);
+                    await ResetAsync(subscription).ConfigureAwait(false);
                 }
-                _received = change.Current;
+                (_received, _position) = (change.Current, change.Revision);
             }
         }
     }
@@ -174,9 +172,7 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
         using PeriodicTimer timer = new(CheckInterval, time);
         for (long due = 0; await timer.WaitForNextTickAsync(token).ConfigureAwait(false);)
         {
-            // An empty value makes all replicas clear their caches.
-            if (Interlocked.Exchange(ref _hasLostNotification, false))
-                await PutAsync([]).ConfigureAwait(false);
+            await _outbox.ResendAsync().ConfigureAwait(false);
             KeyValue? received = _received;
             KeyValue? stored = await store.GetAsync(key, cancellationToken: token).ConfigureAwait(false);
             (long receivedAt, long storedAt) = (received?.ModRevision ?? 0, stored?.ModRevision ?? 0);
@@ -186,10 +182,9 @@ internal sealed partial class StoreBackplane(IKeyValueStore store, string prefix
         }
     }
 
-    private async Task ClearAsync()
+    private async Task ResetAsync(BackplaneSubscriptionOptions subscription)
     {
-        FusionCacheEntryOptions local = new() { Size = 0, SkipDistributedCacheWrite = true, SkipBackplaneNotifications = true };
-        await cache.ClearAsync(allowFailSafe: false, local, _stopping.Token).ConfigureAwait(false);
-        LogCleared(logger, cache.CacheName);
+        await reset.RunAsync(subscription.IncomingMessageHandlerAsync!, _stopping.Token).ConfigureAwait(false);
+        LogReset(logger, cache.CacheName);
     }
 }

@@ -133,19 +133,58 @@ public sealed class InvalidationTests : IDisposable
         await EvictedAsync(receiver, "a");
     }
 
-    [Fact]
-    public async Task A_notification_that_could_not_be_sent_clears_all_replicas_later()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Removals_without_a_quorum_take_effect_locally_at_once_and_elsewhere_later_although_the_request_is_aborted(bool byTag)
     {
         await using TestStore test = await TestStore.StartAsync();
         Interposed store = new(test.Store);
         (HybridCache sender, HybridCache receiver) = (await ReplicaAsync(store), await ReplicaAsync(test.Store));
-        await FillAsync(receiver, "a");
+        string[] keys = ["a", "b", "c", "d", "e"];
+        await FillAsync(sender, keys);
+        await FillAsync(receiver, [.. keys, "kept"]);
+        TaskCompletionSource timeout = new();
+        store.Before = call => call == "Put" ? timeout.Task : Task.CompletedTask;
+        using CancellationTokenSource request = new();
 
-        store.Before = Interposed.NoLeader;
-        await sender.RemoveAsync("a");
+        ValueTask removal =
+            byTag ? sender.RemoveByTagAsync(keys.Select(key => $"tag of {key}"), request.Token) : sender.RemoveAsync(keys, request.Token);
+        await request.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(removal.AsTask);
+        await Assert.AllAsync(keys, async key => Assert.Null(await PeekAsync(sender, key)));
         store.Before = _ => Task.CompletedTask;
+        timeout.SetFromTask(Interposed.NoLeader("Put"));
+        await Assert.AllAsync(keys, key => EvictedAsync(receiver, key));
+        Assert.Equal("old", await PeekAsync(receiver, "kept"));
+    }
 
-        await EvictedAsync(receiver, "a");
+    [Fact]
+    public async Task A_notification_that_can_never_be_sent_clears_all_replicas()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        (HybridCache sender, HybridCache receiver) = (await ReplicaAsync(test.Store), await ReplicaAsync(test.Store));
+        string key = new('k', 2 << 20);
+        await FillAsync(receiver, key);
+
+        await sender.RemoveAsync(key);
+
+        await AdvanceUntilAsync(async () => await PeekAsync(receiver, key) is null, "the key is evicted");
+    }
+
+    [Fact]
+    public async Task New_default_entry_options_apply_and_do_not_make_reads_send_notifications()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        FusionCacheEntryOptions brief = new(TimeSpan.FromMilliseconds(30)) { AllowBackgroundBackplaneOperations = false };
+        HybridCache cache = Build(test.Store, services => new RaftKvBuilder(services).AddHybridCache(options => options.DefaultEntryOptions = brief))
+            .GetRequiredService<HybridCache>();
+
+        await cache.GetOrCreateAsync("a", _ => ValueTask.FromResult("old"));
+
+        Assert.Empty(await test.KeysAsync());
+        await Until.True(async () => await PeekAsync(cache, "a") is null, "the entry has expired");
     }
 
     [Theory]
@@ -197,15 +236,12 @@ public sealed class InvalidationTests : IDisposable
     }
 
     [Fact]
-    public async Task A_missing_store_and_disabled_tagging_are_refused_with_advice()
+    public async Task A_missing_store_is_refused_with_advice()
     {
         await using TestStore test = await TestStore.StartAsync();
         ServiceProvider lost = Build(test.Store, services => services.AddFusionCache().WithRaftKvBackplane(storeKey: "other"));
-        ServiceProvider untagged =
-            Build(test.Store, services => new RaftKvBuilder(services).AddHybridCache(options => options.DisableTagging = true));
 
         Assert.Contains("Call AddRaftKv", Assert.Throws<InvalidOperationException>(lost.GetService<IFusionCache>).Message, StringComparison.Ordinal);
-        Assert.Matches("needs tagging", Assert.Throws<InvalidOperationException>(untagged.GetService<HybridCache>).Message);
     }
 
     [Theory]

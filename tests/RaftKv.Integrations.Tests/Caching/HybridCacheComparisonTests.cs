@@ -1,0 +1,238 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Caching.Memory;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Hosting;
+using RaftKv.Integrations.Tests.Support;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Coordination;
+
+namespace RaftKv.Integrations.Tests.Caching;
+
+/// <summary>Gives the same calls to Microsoft's HybridCache and to ours. Each difference here is listed in docs/using/integrations.md.</summary>
+public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
+{
+    private static readonly TimeSpan Brief = TimeSpan.FromMilliseconds(30);
+    private static readonly TimeSpan Day = TimeSpan.FromDays(1);
+    private static readonly HybridCacheEntryOptions ReadOnly = new() { Flags = HybridCacheEntryFlags.DisableUnderlyingData };
+
+    private TestStore _test = null!;
+    private ServiceProvider? _services;
+    private int _runs;
+
+    private HybridCache Cache => _services!.GetRequiredService<HybridCache>();
+
+    public async ValueTask InitializeAsync()
+    {
+        _test = await TestStore.StartAsync();
+        await StartAsync(_ => { });
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _services?.Dispose();
+        await _test.DisposeAsync();
+        GC.SuppressFinalize(this);
+    }
+
+    [Fact]
+    public async Task The_expiration_of_a_call_overrides_the_configured_one_and_the_shorter_of_its_two_times_applies()
+    {
+        await StartAsync(services => services.AddHybridCache(options => options.DefaultEntryOptions = new() { Expiration = Brief }));
+        await GetAsync("kept", new() { Expiration = Day });
+        await GetAsync("kept locally", new() { LocalCacheExpiration = Day });
+        await GetAsync("default");
+        await GetAsync("only flags", new() { Flags = HybridCacheEntryFlags.None });
+        await GetAsync("local", new() { Expiration = Day, LocalCacheExpiration = Brief });
+        await GetAsync("overall", new() { Expiration = Brief, LocalCacheExpiration = Day });
+        await Cache.SetAsync("set", "value");
+
+        await Until.True(async () => await CountAsync("default", "only flags", "local", "overall", "set") == 0, "the entries have expired");
+
+        Assert.Equal(2, await CountAsync("kept", "kept locally"));
+    }
+
+    [Theory]
+    [InlineData(HybridCacheEntryFlags.None, "1 1 1")]
+    [InlineData(HybridCacheEntryFlags.DisableLocalCacheRead, "1 2 2")]
+    [InlineData(HybridCacheEntryFlags.DisableLocalCacheWrite, "1 2 3")]
+    [InlineData(HybridCacheEntryFlags.DisableLocalCache, "1 2 3")]
+    [InlineData(HybridCacheEntryFlags.DisableDistributedCache | HybridCacheEntryFlags.DisableCompression, "1 1 1")]
+    [InlineData(HybridCacheEntryFlags.DisableUnderlyingData, "  1")]
+    public async Task Configured_flags_apply_to_calls_that_have_none(HybridCacheEntryFlags flags, string expected)
+    {
+        await StartAsync(services => services.AddHybridCache(options => options.DefaultEntryOptions = new() { Flags = flags }));
+        HybridCacheEntryOptions withOwnFlags = new() { Flags = HybridCacheEntryFlags.None };
+
+        Assert.Equal(expected, $"{await GetAsync("a")} {await GetAsync("a", new())} {await GetAsync("a", withOwnFlags)}");
+    }
+
+    [Fact]
+    public async Task The_size_limit_of_the_memory_cache_bounds_the_values_and_a_full_cache_still_removes_by_tag()
+    {
+        await StartAsync(services => services.AddMemoryCache(options => (options.SizeLimit, options.CompactionPercentage) = (1_000_000, 0)));
+        string[] keys = [.. Enumerable.Range(0, 50).Select(index => $"{index}")];
+
+        foreach (string key in keys)
+            await Cache.GetOrCreateAsync(key, _ => ValueTask.FromResult(new string('x', 100_000)), tags: ["tag"]);
+
+        Assert.Equal(10, await CountAsync(keys));
+        await Cache.RemoveByTagAsync("tag");
+        Assert.Equal(0, await CountAsync(keys));
+    }
+
+    [Fact]
+    public async Task An_empty_key_and_a_key_beyond_the_configured_limit_bypass_the_cache()
+    {
+        await StartAsync(services => services.AddHybridCache(options => options.MaximumKeyLength = 4));
+
+        foreach ((string key, string expected) in new[] { ("", "1 2"), (" ", "3 4"), ("long!", "5 6"), ("fits", "7 7") })
+            Assert.Equal(expected, $"{await GetAsync(key)} {await GetAsync(key)}");
+    }
+
+    [Fact]
+    public async Task Only_Microsofts_cache_keeps_a_string_beyond_the_configured_limit_in_memory()
+    {
+        await StartAsync(services => services.AddHybridCache(options => options.MaximumPayloadBytes = 4));
+
+        Assert.Equal("large", await Cache.GetOrCreateAsync("large", _ => ValueTask.FromResult("large")));
+        await Cache.SetAsync("fits", "fits");
+
+        Assert.Equal((isOurs ? 0 : 1, 1), (await CountAsync("large"), await CountAsync("fits")));
+    }
+
+    [Theory]
+    [InlineData(true, HybridCacheEntryFlags.None)]
+    [InlineData(false, HybridCacheEntryFlags.None)]
+    [InlineData(false, HybridCacheEntryFlags.DisableLocalCache)]
+    public async Task Twenty_concurrent_callers_share_one_run_of_the_factory_and_a_failure_is_not_cached(bool fails, HybridCacheEntryFlags flags)
+    {
+        TaskCompletionSource<string> source = new();
+        Task<string>[] calls = [.. Enumerable.Range(0, 20).Select(_ => AwaitAsync(source.Task, new() { Flags = flags }))];
+
+        _ = fails ? source.TrySetException(new IOException("The database is down.")) : source.TrySetResult("value");
+
+        if (fails)
+            await Assert.AllAsync(calls, call => Assert.ThrowsAsync<IOException>(() => call));
+        else
+            Assert.All(await Task.WhenAll(calls), value => Assert.Equal("value", value));
+        Assert.Equal(1, _runs);
+        Assert.Equal(fails || flags != HybridCacheEntryFlags.None ? "2" : "value", await GetAsync("a"));
+    }
+
+    [Fact]
+    public async Task An_entry_of_another_type_is_a_miss_and_null_is_a_value()
+    {
+        await Cache.SetAsync("a", 5);
+        await Cache.SetAsync<string?>("null", null);
+
+        Assert.Equal(0, await CountAsync("a"));
+        Assert.Equal(("1", "1", null), (await GetAsync("a"), await GetAsync("a"), await GetAsync("null")));
+    }
+
+    [Fact]
+    public async Task Removals_by_keys_by_tags_and_by_the_wildcard_remove_what_they_name()
+    {
+        string[] keys = ["a", "b", "c", "d", "e"];
+        foreach (string key in keys)
+            await Cache.SetAsync(key, key, tags: [$"tag {key}"]);
+
+        await Cache.RemoveAsync(["a", "b"]);
+        await Cache.RemoveByTagAsync(["tag c", "tag d"]);
+        await Cache.RemoveAsync((IEnumerable<string>)null!);
+
+        Assert.Equal((1, 1), (await CountAsync(keys), await CountAsync("e")));
+        await Cache.RemoveByTagAsync("*");
+        Assert.Equal(0, await CountAsync(keys));
+    }
+
+    [Fact]
+    public async Task Only_Microsofts_cache_keeps_a_value_whose_tag_is_removed_while_its_factory_runs()
+    {
+        TaskCompletionSource<string> source = new();
+        Task<string> call = AwaitAsync(source.Task);
+
+        await Cache.RemoveByTagAsync("tag");
+        source.SetResult("old");
+
+        Assert.Equal(("old", isOurs ? 0 : 1), (await call, await CountAsync("a")));
+    }
+
+    [Fact]
+    public async Task A_canceled_caller_does_not_fail_the_others_but_only_Microsofts_cache_keeps_its_factory_running()
+    {
+        TaskCompletionSource<string> source = new();
+        using CancellationTokenSource abort = new();
+        Task<string> first = AwaitAsync(source.Task, null, abort.Token);
+        await Until.True(() => Volatile.Read(ref _runs) == 1, "the factory runs");
+        Task<string> second = AwaitAsync(source.Task);
+
+        await abort.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => first);
+        source.SetResult("value");
+
+        Assert.Equal(("value", isOurs ? 2 : 1), (await second, _runs));
+    }
+
+    [Fact]
+    public async Task Only_Microsofts_cache_copies_mutable_values()
+    {
+        await Cache.SetAsync<List<int>>("a", [1]);
+
+        Assert.Equal(isOurs, ReferenceEquals(await PeekAsync<List<int>>("a"), await PeekAsync<List<int>>("a")));
+    }
+
+    [Fact]
+    public async Task Only_Microsofts_cache_has_limits_by_default_and_rejects_control_characters()
+    {
+        string[] keys = [new string('k', 1025), "line\nbreak"];
+        foreach (string key in keys)
+            await GetAsync(key);
+
+        Assert.Equal(isOurs ? 2 : 0, await CountAsync(keys));
+    }
+
+    [Fact]
+    public async Task Only_Microsofts_cache_shares_its_keys_with_the_memory_cache()
+    {
+        await StartAsync(services => services.AddMemoryCache(options => options.SizeLimit = 1000));
+
+        await GetAsync("a");
+
+        Assert.Equal(!isOurs, _services!.GetRequiredService<IMemoryCache>().TryGetValue("a", out _));
+    }
+
+    private async Task StartAsync(Action<IServiceCollection> configure)
+    {
+        _services?.Dispose();
+        Interposed store = new(_test.Store);
+        ServiceCollection services = new();
+        configure(services.AddSingleton<IKeyValueStore>(store));
+        _ = isOurs ? new RaftKvBuilder(services).AddHybridCache() : (object)services.AddHybridCache();
+        _services = services.BuildServiceProvider();
+        // On a busy machine the first connection is late, and then resets the cache.
+        await Until.True(() => Cache is not null && (!isOurs || store.Calls.Contains("Watch")), "the cache is connected");
+    }
+
+    private ValueTask<string> GetAsync(string key, HybridCacheEntryOptions? options = null) =>
+        Cache.GetOrCreateAsync(key, _ => ValueTask.FromResult($"{++_runs}"), options);
+
+    private Task<string> AwaitAsync(Task<string> value, HybridCacheEntryOptions? options = null, CancellationToken token = default) =>
+        Cache.GetOrCreateAsync(
+            "a",
+            factoryToken =>
+            {
+                Interlocked.Increment(ref _runs);
+                return new ValueTask<string>(value.WaitAsync(factoryToken));
+            },
+            options, ["tag"], token).AsTask();
+
+    private Task<T?> PeekAsync<T>(string key) =>
+        Cache.GetOrCreateAsync<T?>(key, _ => throw new InvalidOperationException("The flags disable the factory."), ReadOnly).AsTask();
+
+    private async Task<int> CountAsync(params string[] keys) =>
+        (await Task.WhenAll(keys.Select(PeekAsync<string>))).Count(value => value is not null);
+
+    public sealed class Microsofts() : HybridCacheComparisonTests(isOurs: false);
+
+    public sealed class Ours() : HybridCacheComparisonTests(isOurs: true);
+}
