@@ -133,7 +133,8 @@ public static class EtcdApiExtensions
     /// <summary>Listens for gRPC and HTTP/1.1 on one port without TLS, as etcd's clients expect.</summary>
     /// <remarks>
     /// On this port, it lifts the Kestrel limits that would block or disconnect etcd's clients: streams per connection, idle time, body size and data
-    /// rates. The application's own endpoints (<c>--urls</c>) keep their limits, and do not serve the API.
+    /// rates. The application's own endpoints (<c>--urls</c>) keep their limits, and do not serve the API. If an earlier call to
+    /// <see cref="KestrelServerOptions.ConfigureEndpointDefaults"/> enables HTTPS, this port uses TLS too.
     /// </remarks>
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address)
     {
@@ -143,7 +144,11 @@ public static class EtcdApiExtensions
         IServiceProvider services = kestrel.ApplicationServices;
         kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
         {
-            listen.Protocols = HttpProtocols.Http1;
+            // This endpoint also receives the TLS connections. If the application's defaults accept them, they negotiate the protocol.
+            bool isSecure = EndpointDefaults.HaveEnabledTls(listen);
+            listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
+            if (isSecure)
+                listen.Use(AuthorityRepairPipe.Use);
             listen.Use(lift);
         });
         kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
@@ -176,6 +181,12 @@ public static class EtcdApiExtensions
             services.GetService<OpenApiWarning>()?.RequiresCertificates = true;
         kestrel.Listen(services.GetService<SharedPortFactory>()?.Add(address, PortProtocol.Tls) ?? address, listen =>
         {
+            if (EndpointDefaults.HaveEnabledTls(listen))
+            {
+                throw new InvalidOperationException(
+                    $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
+                    + "ConfigureEndpointDefaults after ListenEtcd. To use the application's certificate, call ListenEtcd without EtcdTls.");
+            }
             listen.UseHttps(new TlsHandshakeCallbackOptions
             {
                 OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Grpc.AspNetCore.Server;
 using Grpc.Core;
@@ -70,6 +71,42 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
             [$"--urls=https://127.0.0.1:{_own}", $"--Kestrel:Certificates:Default:Path={files["server.crt"]}",
                 $"--Kestrel:Certificates:Default:KeyPath={files["server.key"]}"], null);
         Assert.Contains($"https://127.0.0.1:{_own}", app.Urls);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task HTTPS_in_the_endpoint_defaults_secures_the_URLs_and_also_the_API_if_it_is_added_later(bool isApiAddedLater)
+    {
+        using CertificateFolder files = new();
+        using X509Certificate2 certificate = files.Load("server");
+        Action<KestrelServerOptions> secure = kestrel => kestrel.ConfigureEndpointDefaults(listen => listen.UseHttps(certificate));
+        using SocketsHttpHandler handler = new() { UseProxy = false };
+        handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => shown?.GetCertHashString() == certificate.GetCertHashString();
+
+        await using WebApplication app =
+            await StartAsync([$"--urls=https://127.0.0.1:{_own}"], isApiAddedLater ? secure : null, isApiAddedLater ? null : secure);
+
+        using HttpClient http = new(handler);
+        using HttpResponseMessage own = await http.PostAsync(new Uri($"https://127.0.0.1:{_own}/own"), null);
+        Assert.Equal(HttpStatusCode.OK, own.StatusCode);
+        using GrpcChannel etcd =
+            GrpcChannel.ForAddress($"{(isApiAddedLater ? "https" : "http")}://127.0.0.1:{_etcd}", new() { HttpClient = http });
+        Assert.NotEqual(0UL, (await new Maintenance.MaintenanceClient(etcd).StatusAsync(new StatusRequest())).Leader);
+    }
+
+    [Fact]
+    public async Task Two_TLS_settings_for_the_port_of_the_API_are_refused()
+    {
+        using CertificateFolder files = new();
+        using X509Certificate2 certificate = files.Load("server");
+        EtcdTls tls = new() { CertificateFile = files["server.crt"], KeyFile = files["server.key"] };
+
+        InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => StartAsync(
+            [], kestrel => kestrel.ConfigureEndpointDefaults(listen => listen.UseHttps(certificate)),
+            kestrel => kestrel.ListenEtcd(new IPEndPoint(IPAddress.Loopback, _own), tls)));
+
+        Assert.Contains("call ConfigureEndpointDefaults after ListenEtcd", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]

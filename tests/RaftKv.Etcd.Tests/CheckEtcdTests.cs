@@ -2,6 +2,7 @@ using System.Text.Json;
 using RaftKv.Etcd.Tests.Lives;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -21,6 +22,22 @@ public sealed class CheckEtcdTests
         Assert.Equal(34, found.RootElement.GetProperty("revision").GetInt64());
         Assert.Equal(sample.Expected.GetProperty("member_id").GetString(), found.RootElement.GetProperty("member").GetString());
         Assert.Equal(before, Listing());
+    }
+
+    [Fact]
+    public async Task An_unwritable_temporary_folder_is_reported_with_its_path_and_advice()
+    {
+        using EtcdSample sample = new("single-3.5.30");
+        // Nothing can be created below a file, even by root.
+        string unwritable = Path.Combine(sample.Root, "member", "snap", "db");
+
+        await using ServerRun run = ServerRun.Apart(
+            [.. ServerRun.Own[..^1], "check-etcd", $"--data-dir={sample.Root}"], sample.Root,
+            new() { ["TMPDIR"] = unwritable, ["TMP"] = unwritable });
+
+        Assert.Equal(1, await run.SettleAsync());
+        await Until.True(() => run.Log.Contains("Set the environment variable TMP", StringComparison.Ordinal), "the advice is printed");
+        Assert.Contains($"Cannot create a temporary folder in {unwritable}", run.Log, StringComparison.Ordinal);
     }
 
     [Fact]

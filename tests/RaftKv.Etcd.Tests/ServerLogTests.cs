@@ -35,8 +35,21 @@ public sealed class ServerLogTests : IDisposable
         await a.SucceedAsync("cluster/member/remove", $$"""{"ID":"{{added}}"}""");
         Assert.Equal(0, await second.Ended.WaitAsync(Until.Patience));
         Assert.Contains("the member has been permanently removed from the cluster", second.Log, StringComparison.Ordinal);
-        await using ServerRun again = ServerRun.Here(joining);
+        await using ServerRun again = ServerRun.Here([.. joining, "--log-level=error"]);
         Assert.Equal(0, await again.SettleAsync());
+        Assert.Contains("the member has been permanently removed from the cluster", again.Log, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("error")]
+    [InlineData("fatal")]
+    public async Task Invalid_settings_are_reported_at_every_log_level(string level)
+    {
+        await using ServerRun run =
+            ServerRun.Here([.. new Seat(_folder.Path, "a").Flags(new Seat(_folder.Path, "b")), $"--log-level={level}"]);
+
+        Assert.Equal(1, await run.SettleAsync());
+        Assert.Matches("failed to verify flags.*initial.cluster", run.Log);
     }
 
     [Long]

@@ -35,6 +35,10 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
     public void Fatal(string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
         Write(LogLevel.Critical, "raftkv", message, fields);
 
+    /// <summary>Logs why the process exits. The level is raised if necessary, so that the reason is never filtered out.</summary>
+    public void Exit(LogLevel level, string message, params ReadOnlySpan<(string Name, object? Value)> fields) =>
+        Write(level > least ? level : least, "raftkv", message, fields);
+
     public void Write(
         LogLevel level, string caller, string message, ReadOnlySpan<(string Name, object? Value)> fields, DateTimeOffset? time = null)
     {

@@ -35,7 +35,7 @@ internal static class ServeCommand
         }
         catch (SettingsException e)
         {
-            log.Warn("failed to verify flags", ("error", e.Message));
+            log.Exit(LogLevel.Warning, "failed to verify flags", ("error", e.Message));
             return 1;
         }
         finally

@@ -166,7 +166,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
     {
         if (cause is RaftKvException { Error: RaftKvError.Removed })
         {
-            log.Warn("the member has been permanently removed from the cluster", ("error", cause.Message));
+            log.Exit(LogLevel.Warning, "the member has been permanently removed from the cluster", ("error", cause.Message));
             return 0;
         }
         log.Fatal("the member has stopped with a fault", ("error", cause?.Message));

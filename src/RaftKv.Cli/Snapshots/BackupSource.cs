@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Cli.Settings;
+using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Snapshots;
 
@@ -25,7 +26,7 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
         if (BucketFile.Of(given) is not { } file || (await BucketUrl.Open(given).ListAsync(cancellationToken)).Count > 0)
             return new BackupSource(given, isFolder: true);
         RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
-        DirectoryInfo download = Directory.CreateTempSubdirectory("raftkv-download-");
+        DirectoryInfo download = ScratchFolder.Create("download");
         try
         {
             string path = Path.Combine(download.FullName, "snapshot");

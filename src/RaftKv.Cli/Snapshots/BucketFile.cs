@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Snapshots;
 
@@ -20,7 +21,7 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     /// <summary>Uploads what a callback writes, atomically, and returns its length.</summary>
     public async Task<long> UploadAsync(Func<FileStream, Task> fill, CancellationToken cancellationToken)
     {
-        DirectoryInfo scratch = Directory.CreateTempSubdirectory("raftkv-upload-");
+        DirectoryInfo scratch = ScratchFolder.Create("upload");
         try
         {
             string path = Path.Combine(scratch.FullName, "snapshot");

@@ -1,3 +1,4 @@
+using RaftKv.Cli.Tools;
 using RaftKv.Etcd.Takeover;
 
 namespace RaftKv.Cli.Snapshots;
@@ -7,7 +8,7 @@ namespace RaftKv.Cli.Snapshots;
 /// </summary>
 internal sealed class ConvertedBackup : IDisposable
 {
-    private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("raftkv-restore-");
+    private readonly DirectoryInfo _folder = ScratchFolder.Create("restore");
 
     private ConvertedBackup()
     {

@@ -28,7 +28,7 @@ internal static class CheckEtcdCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             (string directory, string? log) = (parsed.GetValue(folder)!, parsed.GetValue(logFolder));
-            string scratch = Directory.CreateTempSubdirectory("raftkv-check-").FullName;
+            string scratch = ScratchFolder.Create("check").FullName;
             try
             {
                 using EtcdDirectory source = IsInUse(DataLayout.EtcdDatabase(directory))

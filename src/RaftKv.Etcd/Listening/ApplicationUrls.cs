@@ -93,7 +93,7 @@ internal sealed class ApplicationUrls : MatcherPolicy, IStartupFilter, IEndpoint
                 connection.Features.Set(this);
                 return next(connection);
             });
-            if (isSecure)
+            if (isSecure && !EndpointDefaults.HaveEnabledTls(listen))
                 listen.UseHttps();
         }
         _isListening = true;
