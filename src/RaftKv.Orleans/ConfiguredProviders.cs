@@ -6,14 +6,13 @@ using Orleans.Hosting;
 using Orleans.Providers;
 using Orleans.Runtime;
 using Orleans.Storage;
-using RaftKv.Orleans.Providers;
 
 [assembly: RegisterProvider("RaftKv", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftKv", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftKv", "Reminders", "Silo", typeof(RemindersProviderBuilder))]
 [assembly: RegisterProvider("RaftKv", "GrainStorage", "Silo", typeof(GrainStorageProviderBuilder))]
 
-namespace RaftKv.Orleans.Providers;
+namespace Orleans.Hosting;
 
 /// <summary>Reads the options of a provider that the configuration selects with <c>ProviderType=RaftKv</c>.</summary>
 internal static class ConfiguredProviders
