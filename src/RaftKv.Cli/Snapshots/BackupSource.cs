@@ -26,7 +26,7 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
         if (BucketFile.Of(given) is not { } file || Reader(BucketUrl.Open(given), output, cancellationToken).List().Count > 0)
             return new BackupSource(given, isFolder: true);
         RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
-        DirectoryInfo download = Directory.CreateTempSubdirectory("raftkv-download-");
+        DirectoryInfo download = ScratchFolder.Create("download");
         try
         {
             string path = Path.Combine(download.FullName, "snapshot");
