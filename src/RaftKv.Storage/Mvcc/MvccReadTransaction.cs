@@ -131,6 +131,9 @@ public sealed class MvccReadTransaction : IDisposable
     /// <summary>The keys attached to a lease, in key order.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>> KeysOfLease(long lease) => LeaseIndex.KeysOf(Versions, lease);
 
+    /// <summary>Whether any key is attached to a lease.</summary>
+    internal bool HasKeysOfLease(long lease) => LeaseIndex.KeysOf(Versions, lease, bytesMax: 1).Count > 0;
+
     /// <summary>A named blob stored with the batches, or null.</summary>
     public byte[]? GetBlob(ReadOnlySpan<byte> name) => BlobIndex.Get(Versions, name);
 

@@ -29,11 +29,22 @@ public sealed class MvccWriteTransaction : IDisposable
         _transaction = store.BeginWrite();
         owner.Writer.Puts.Clear();     // a batch that failed may have left buffered puts
         owner.Writer.Transient.Rules = [];
+        owner.Writer.DetachedLeases = null;
         _versions = new VersionReader(store, _transaction.Reader, _transaction.Trees, _transaction.Marks);
         BeginCommand();
     }
 
     internal TreeTransaction Transaction => _transaction;
+
+    /// <summary>The leases that have lost a key in this batch, or null. Read it before the commit.</summary>
+    internal IReadOnlyCollection<long>? DetachedLeases
+    {
+        get
+        {
+            ApplyPuts();
+            return _owner.Writer.DetachedLeases;
+        }
+    }
 
     /// <summary>A reader that includes the batch's changes so far.</summary>
     internal VersionReader Versions

@@ -3,7 +3,7 @@ namespace RaftKv.Commands;
 /// <summary>A lease's remaining time, as a leader measured it.</summary>
 /// <param name="Id">The lease.</param>
 /// <param name="Grant">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
-/// <param name="Remaining">Milliseconds; 0 if the lease has expired, or <see cref="Held"/>.</param>
+/// <param name="Remaining">Milliseconds; 0 if the lease has expired; <see cref="Held"/>; or <see cref="Unused"/>.</param>
 internal readonly record struct LeaseReading(long Id, long Grant, long Remaining)
 {
     /// <summary>The maximum size of a reading in a command.</summary>
@@ -11,4 +11,7 @@ internal readonly record struct LeaseReading(long Id, long Grant, long Remaining
 
     /// <summary>The leader may renew the lease without a log entry, so the next leader must give it its full time to live.</summary>
     public const long Held = ClockTime.MillisMax;
+
+    /// <summary>From format 6 on: the lease is removed if it has no keys when the reading is applied. Otherwise it is unchanged.</summary>
+    public const long Unused = Held + 1;
 }

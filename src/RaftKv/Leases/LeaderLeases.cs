@@ -24,6 +24,7 @@ internal sealed class LeaderLeases
 
     private readonly LeaseTime _time;
     private readonly LeaseTable _table = new();
+    private readonly UnusedLeases _unused;
     private readonly WallClocks _wallClocks;
     private readonly List<LeaseCall> _unlogged = [];
 
@@ -51,9 +52,8 @@ internal sealed class LeaderLeases
         (_wallClocks, _wallClocksLogged) = (new WallClocks(last, offset.Total), last.WallClocks.Count);
         if (hasClock)
             _table.UseClock();
-        ClockTime now = time.Now();
-        foreach (LeaseChange lease in leases)
-            _table.Take(lease, now, now + offset, isInherited: true);
+        _unused = new UnusedLeases(_table);
+        Apply(leases, isInherited: true);
         _awaitsQuorum = leases.Exists(static lease => ExpiryLeaseIds.Contains(lease.Id) && lease.Record?.Deadline is not null);
         (_pollPassesLeft, IsSwept) = _awaitsQuorum ? (PollPassesMax, false) : (0, true);
     }
@@ -72,11 +72,21 @@ internal sealed class LeaderLeases
     /// <summary>Whether there is something to log. The first entry waits for a quorum's wall clocks, because it replaces their readings.</summary>
     public bool HasWork => !_awaitsQuorum && _time.Now() is var now && (_unlogged.Count > 0 || _table.IsDue(now) || IsTickDue(now));
 
-    public void Apply(IReadOnlyList<LeaseChange> changes)
+    public void Apply(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
     {
         ClockTime now = _time.Now();
         foreach (LeaseChange change in changes)
-            _table.Take(change, now, now + _offset, isInherited: false);
+        {
+            _table.Take(change, now, now + _offset, isInherited);
+            _unused.Add(change.Id);
+        }
+    }
+
+    /// <summary>Notes that leases have lost a key.</summary>
+    public void Detach(IReadOnlyCollection<long> leases)
+    {
+        foreach (long id in leases)
+            _unused.Add(id);
     }
 
     /// <summary>Notes that the format with the cluster's clock is active.</summary>
@@ -198,6 +208,9 @@ internal sealed class LeaderLeases
         {
             batch.Clock = new ClockReading(now + _offset, _wallClocks.At(now.Total));
             (_hasLoggedClock, _tickedAt, _wallClocksLogged) = (true, now.Total, _wallClocks.Count);
+            // Leases of expiring keys have deadlines, so the clock is logged regularly while there are any.
+            while (batch.Readings.Count + batch.Unused.Count < readingsMax && _unused.TakeIdle(now.Total) is { } idle)
+                batch.Unused.Add(new LeaseReading(idle.Id, idle.Grant, LeaseReading.Unused));
         }
         _isLogging = true;
         return batch;
@@ -212,6 +225,8 @@ internal sealed class LeaderLeases
         _isLogging = false;
         // A store that cannot log must still serve reads.
         IsSwept |= !isApplied;
+        if (!isApplied)
+            batch.Unused.ForEach(reading => _unused.Add(reading.Id));
         foreach (LeaseEntry entry in batch.Expiring.Where(entry => _table.Find(entry.Id) == entry))
             _table.Schedule(entry, notBefore: now.For(entry.Id) + LeaseTime.PassMillis);
         foreach ((LeaseEntry entry, long recorded) in batch.Recorded)

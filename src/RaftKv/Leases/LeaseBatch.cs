@@ -15,6 +15,9 @@ internal sealed class LeaseBatch
 
     public List<LeaseEntry> Expiring { get; } = [];
 
+    /// <summary>Readings that remove a lease without keys. Only those whose lease has no keys on the leader are logged.</summary>
+    public List<LeaseReading> Unused { get; } = [];
+
     /// <summary>Null before the format with the cluster's clock is active.</summary>
     public ClockReading? Clock { get; set; }
 

@@ -107,6 +107,13 @@ internal sealed class LeaseKeeper
         }
     }
 
+    /// <summary>Notes that leases have lost a key. Before the leases are loaded this is not needed, because each is then checked once.</summary>
+    public void Detached(IReadOnlyCollection<long> leases)
+    {
+        lock (_lock)
+            _leases?.Detach(leases);
+    }
+
     /// <summary>Handles a message from another member.</summary>
     public void Receive(NodeId from, ClockMessage message)
     {
@@ -372,10 +379,12 @@ internal sealed class LeaseKeeper
             return batch.Calls.Count == 0 || await IsConfirmedAsync().InPlace();
         try
         {
-            ReadLeasesCommand command = new(term.Value, batch.Readings, batch.Clock);
+            if (batch.Unused.Count > 0)
+                _reader.Read(view => batch.Unused.RemoveAll(reading => view.HasKeysOfLease(reading.Id)));
+            ReadLeasesCommand command = new(term.Value, [.. batch.Readings, .. batch.Unused], batch.Clock);
             return (await _proposer.TellAsync(command).InPlace()).Status == StoreStatus.Applied;
         }
-        catch (RaftKvException)
+        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
         {
             return false;
         }

@@ -79,7 +79,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     }
 
     private static RaftKvException TooSlow(RaftKvException gone) => new(
-        $"The write took longer than its TimeToLive {AttemptsMax} times, and nothing was written. Try again, or use a longer TimeToLive.",
+        $"The write took longer than its TimeToLive or a minute {AttemptsMax} times, and nothing was written. Try again, or use a longer TimeToLive.",
         WriteOutcome.NotApplied, inner: gone)
     {
         Error = RaftKvError.Timeout,

@@ -33,6 +33,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
         _route = new LeaseRoute(node, _keeper, requestTimeout, machine.Waiting);
         Startup = new StartupExpiry(node, reader, _route);
         machine.LeasesChanged = _keeper.Changed;
+        machine.KeysDetached = _keeper.Detached;
         _passes = node.Time.CreateTimer(static self => ((StoreLeases)self!).Pass(), this, Interval, Interval);
         _advances = given?.CreateTimer(static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _advances?.Change(Interval, Timeout.InfiniteTimeSpan);

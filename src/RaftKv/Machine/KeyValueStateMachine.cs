@@ -122,6 +122,9 @@ public sealed class KeyValueStateMachine
     /// <summary>Called after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
     internal Action<IReadOnlyList<LeaseChange>>? LeasesChanged { get; set; }
 
+    /// <summary>Called with the leases that have lost a key in a batch, once the batch can be read.</summary>
+    internal Action<IReadOnlyCollection<long>>? KeysDetached { get; set; }
+
     /// <summary>Called on the applying thread before each compaction, once all earlier commands can be read.</summary>
     internal Action<MvccStore>? Compacting { get; set; }
 
@@ -193,6 +196,7 @@ public sealed class KeyValueStateMachine
     private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
     {
         IReadOnlyList<LeaseChange> leases;
+        IReadOnlyCollection<long>? detached;
         ClockRecord clockBefore = _clock;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
@@ -219,6 +223,7 @@ public sealed class KeyValueStateMachine
             }
             results.Begin(commands.Length);
             sessions.Store(transaction);
+            detached = transaction.DetachedLeases;
             LogPosition last = commands[^1].Position;
             transaction.Commit(new StorePosition(last.Term.Value, last.Index.Value));
             if (runner.TouchesRecords)
@@ -230,6 +235,8 @@ public sealed class KeyValueStateMachine
         Interlocked.Add(ref _commandBytes, bytes);
         if (leases.Count > 0 || _clock.Index != clockBefore.Index)
             LeasesChanged?.Invoke(leases);
+        if (detached is not null)
+            KeysDetached?.Invoke(detached);
         // Cleanup keeps pace with the writes that make it necessary.
         Tidy(Math.Max(TidySteps / 4, commands.Length - from));
         Signal.Publish(Store.Revision);

@@ -21,7 +21,6 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
     private readonly List<Victim> _victims = [];
     private NodeEntry[] _entries = [];
     private byte[] _bytes = [];
-    private byte[] _leaseKey = [];
     private int _length;
 
     // A key to delete, as laid out in the buffer. First comes its change: position, header, key and newest version. Then comes its history entry: the
@@ -121,7 +120,7 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
             {
                 Victim victim = _victims[i];
                 if (victim.Lease != 0)
-                    Detach(transaction, victim);
+                    writer.Detach(transaction, victim.Lease, Key(victim));
                 int keyLength = HistoryKey.Length(victim.KeyLength);
                 entries[i] = Entry(bytes + victim.End, keyLength, victim.DeletionLength - keyLength, isRun: false);
             }
@@ -136,13 +135,6 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
             store.Writer.PutSequence(transaction, MvccTree.Revisions, entries);
         }
         transaction.Marks[MvccMark.Carried] += entries.Length;
-    }
-
-    private void Detach(TreeTransaction transaction, in Victim victim)
-    {
-        Span<byte> key = Scratch.Reserve(ref _leaseKey, LeaseIndex.LeaseBytes + victim.KeyLength);
-        int length = LeaseIndex.WriteKey(key, victim.Lease, Key(victim));
-        store.Writer.Delete(transaction, MvccTree.Leases, key[..length]);
     }
 
     private static unsafe NodeEntry Entry(byte* key, int keyLength, int length, bool isRun)

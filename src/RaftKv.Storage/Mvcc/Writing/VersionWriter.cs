@@ -26,6 +26,16 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     /// <summary>Which versions lose their values when the current batch replaces or deletes them.</summary>
     public TransientRules Transient { get; } = new(store.File);
 
+    /// <summary>The leases from which the current batch has removed a key. Null if there are none.</summary>
+    public HashSet<long>? DetachedLeases { get; set; }
+
+    /// <summary>Removes a key from the index of its lease.</summary>
+    public void Detach(TreeTransaction transaction, long lease, ReadOnlySpan<byte> key)
+    {
+        store.Writer.Delete(transaction, MvccTree.Leases, LeaseKey(lease, key));
+        (DetachedLeases ??= []).Add(lease);
+    }
+
     /// <summary>Buffers a put until the next <see cref="ApplyPuts"/>, or applies it immediately if it is too large to buffer.</summary>
     public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease, long revision, int order,
         in VersionOrigin origin = default)
@@ -267,7 +277,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
             old = old with { Value = default, IsRun = false };
         }
         if (old.Lease != 0)
-            store.Writer.Delete(transaction, MvccTree.Leases, LeaseKey(old.Lease, key));
+            Detach(transaction, old.Lease, key);
         int length = old.Write(_record);
         if (Carries(transaction) && CanCarry(key, length) && _replaced.HasRoom(length))
         {

@@ -65,6 +65,14 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
             LeaseRecord record = LeaseRecord.Decode(found);
             if (record.Grant != reading.Grant)
                 continue;
+            if (reading.Remaining == LeaseReading.Unused)
+            {
+                // A put may have attached a key since the leader looked.
+                if (transaction.KeysOfLease(reading.Id, default, bytesMax: 1).Count == 0)
+                    TryEnd(reading.Id);
+                goesOn?.Invoke();
+                continue;
+            }
             if (reading.Remaining > 0)
             {
                 long? deadline = reading.Remaining < LeaseReading.Held ? read.Clock?.Time.For(reading.Id) + reading.Remaining : null;

@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Leases.Simulation;
 /// <summary>
 /// One or three members hold expiring keys and leases through transfers, restarts, crashes and downtime of all members. With three members, one
 /// wall clock jumps in both directions. Nothing may expire early or later than its bound (<see cref="ExpiringItem"/>), and the first read after
-/// downtime must not return an overdue key.
+/// downtime must not return an overdue key. The lease of an overwritten key must be removed.
 /// </summary>
 internal sealed class ExpiryStory
 {
@@ -83,6 +83,21 @@ internal sealed class ExpiryStory
         }
         _isCalm = true;
         Until(() => _items.Count == 0, microsMax: 600 * Second);
+        if (_random.Chance(0.3))
+            Overwrite();
+    }
+
+    private void Overwrite()
+    {
+        Count("overwritten keys");
+        for (int days = 1; days <= 2; days++)
+            Await(_stores[PickRunning().Id].PutAsync("overwritten", "", new() { TimeToLive = TimeSpan.FromDays(days) }));
+        InjectFault();
+        Pass(90 * Second);
+        KeyValueStore store = _stores[PickRunning().Id];
+        long lease = Await(store.GetAsync("overwritten"))?.Lease ?? throw new SimulationException("The overwritten key expired early.");
+        if (Await(store.Leases.ListAsync()).FirstOrDefault(id => id != lease) is not 0 and var unused)
+            throw new SimulationException($"Lease {unused} has no keys, but still exists at {Now / 1000} ms.");
     }
 
     private void Add(bool isLong)
