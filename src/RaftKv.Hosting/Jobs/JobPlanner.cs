@@ -21,8 +21,9 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
     /// <param name="state">The stored state, or null for a new job.</param>
     /// <param name="now">This replica's clock.</param>
     /// <param name="others">The clock readings of the other replicas.</param>
+    /// <param name="age">How long ago a new job was started. Its due times count from then.</param>
     /// <returns>The state to store, or null to wait. If it has a pending due time, storing it starts an attempt.</returns>
-    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others)
+    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others, TimeSpan age)
     {
         DateTimeOffset[] clocks = [.. others.Append(now).Order()];
         // If exactly half of the clocks are far behind the job's progress, ignore them. Otherwise one bad clock out of two could stop the job.
@@ -33,7 +34,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
         _aloneSince = needsPeers ? _aloneSince ?? timers.GetTimestamp() : null;
 
         if (state is null)
-            return new JobState { Version = JobState.CurrentVersion, Schedule = job.Schedule.Definition, Cursor = passed, Completed = [] };
+            return new JobState { Version = JobState.CurrentVersion, Schedule = job.Schedule.Definition, Cursor = passed - age, Completed = [] };
         if (state.Pending is not null)
             return state with { RetryAt = null };
         if (_aloneSince is { } since && timers.GetElapsedTime(since) < PeerTimeout)

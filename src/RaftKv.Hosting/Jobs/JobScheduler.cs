@@ -27,6 +27,9 @@ internal sealed class JobScheduler(
     private volatile JobState? _state;
     private volatile string? _problem;
 
+    // The host creates the scheduler when it starts. Null once the job has had a state, so that deleting the state starts the job from then.
+    private (DateTimeOffset Time, long Timestamp)? _start = (clock.GetUtcNow(), clock.GetTimestamp());
+
     public JobDefinition Job => job;
 
     public TimeProvider Clock => clock;
@@ -103,6 +106,7 @@ internal sealed class JobScheduler(
         CancellationToken ended = registration.Lease.Ended;
         RangeResult found = await store.RangeAsync(job.Keys, cancellationToken: ended).ConfigureAwait(false);
         KeyValue? stored = found.Items.FirstOrDefault(pair => pair.KeyText == job.StateKey);
+        _start = stored is null ? _start : null;
         JobState? state = _state = stored is null ? null : JobState.Read(stored);
         KeyValue[] replicas = [.. found.Items.Where(ContenderKey.Is).OrderBy(static replica => replica.CreateRevision)];
         if (Array.Find(replicas, replica => replica.CreateRevision == registration.Revision) is not { } own)
@@ -120,7 +124,8 @@ internal sealed class JobScheduler(
                 return true;
             }
         }
-        else if (_executor.Backoff is null && planner.Decide(state, now, replicas[1..].Select(ReadingOf).OfType<DateTimeOffset>()) is { } next)
+        else if (_executor.Backoff is null
+            && planner.Decide(state, now, replicas[1..].Select(ReadingOf).OfType<DateTimeOffset>(), AgeAt(now)) is { } next)
         {
             await ApplyAsync(registration, stored?.ModRevision ?? 0, state, next).ConfigureAwait(false);
             return true;
@@ -129,6 +134,11 @@ internal sealed class JobScheduler(
         await WaitAsync(state, now, found.Revision, planner, ended).ConfigureAwait(false);
         return true;
     }
+
+    // Time counts only if both the wall clock and the monotonic clock have measured it, because the wall clock may be set soon after the start.
+    private TimeSpan AgeAt(DateTimeOffset now) => _start is var (time, timestamp)
+        ? TimeSpan.FromTicks(Math.Max(0, Math.Min((now - time).Ticks, clock.GetElapsedTime(timestamp).Ticks)))
+        : TimeSpan.Zero;
 
     private async Task ApplyAsync(Place registration, long revision, JobState? state, JobState next)
     {

@@ -100,6 +100,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 && (wanted.Value?.StartsWith(BackupActions.CacheMark, StringComparison.Ordinal) == true || (wanted.Value == "" && !IsExact(file)));
             Require(wanted == got || (mayLack && got.Value is null), $"{where} has {key} = {got}, but the cluster had {wanted}.");
         }
+        foreach ((long lease, long left) in found.Remaining.Where(_ => had[^1].Leases == found.Leases))
+            Require(left >= had[^1].Remaining[lease], $"{where} leaves lease {lease} {left} ms, but it had {had[^1].Remaining[lease]} ms.");
         if (isWhole || IsExact(file))
         {
             Require(

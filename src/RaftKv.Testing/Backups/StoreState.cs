@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
+using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
 
@@ -15,6 +16,9 @@ namespace RaftKv.Testing.Backups;
 internal sealed record StoreState(
     long Index, long Revision, ImmutableSortedDictionary<string, (string Value, string Facts)> Keys, string? Leases, string Records, string Settings)
 {
+    /// <summary>The remaining milliseconds of each lease, as of the last logged reading of the clock.</summary>
+    public required Dictionary<long, long> Remaining { get; init; }
+
     public static StoreState Read(MvccReadTransaction view, long index, long revision = 0)
     {
         Storage.Mvcc.RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });
@@ -23,6 +27,8 @@ internal sealed record StoreState(
             .Where(static record => !record.StartsWith("raftkv/backup", StringComparison.Ordinal)
                 && !record.StartsWith("raftkv/restored", StringComparison.Ordinal))
             .ToLookup(static record => record.StartsWith("raftkv/", StringComparison.Ordinal));
+        ClockTime clock = ClockRecord.Read(view).Reading.Time;
+        List<LeaseChange> leases = LeaseRecord.ReadAll(view);
         return new StoreState(
             index,
             revision == 0 ? view.Revision : revision,
@@ -30,9 +36,12 @@ internal sealed record StoreState(
                 static pair => Text(pair.Key),
                 static pair => (Text(pair.Value), $"{pair.CreateRevision} {pair.ModRevision} {pair.Version} {pair.Lease}"),
                 StringComparer.Ordinal),
-            revision == 0 ? string.Join(' ', LeaseRecord.ReadAll(view).Select(static lease => $"{lease.Id}:{lease.Record?.TimeToLive}")) : null,
+            revision == 0 ? string.Join(' ', leases.Select(static lease => $"{lease.Id}:{lease.Record?.TimeToLive}")) : null,
             string.Join(' ', records[false]),
-            string.Join(' ', records[true]));
+            string.Join(' ', records[true]))
+        {
+            Remaining = leases.ToDictionary(static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.For(lease.Id))),
+        };
     }
 
     private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.Latin1.GetString(bytes.Span);

@@ -32,6 +32,9 @@ internal readonly struct BackupEntry
     /// <summary>A lease's time to live, in milliseconds.</summary>
     public long TimeToLive { get; private init; }
 
+    /// <summary>A lease's remaining time, in milliseconds.</summary>
+    public long Remaining { get; private init; }
+
     private long CreateRevision { get; init; }
 
     private long Version { get; init; }
@@ -64,7 +67,7 @@ internal readonly struct BackupEntry
     private bool IsPossible => Kind switch
     {
         BackupEntryKind.Version => Key.Length is > 0 and <= MvccStore.KeyBytesMax && CreateRevision <= Revision,
-        BackupEntryKind.Lease => Lease != 0 && TimeToLive > 0,
+        BackupEntryKind.Lease => Lease != 0 && Remaining > 0,
         BackupEntryKind.Record => Key.Length is > 0 and <= RecordNameBytesMax,
         _ => Kind is BackupEntryKind.Leases or BackupEntryKind.Records or BackupEntryKind.End,
     };
@@ -82,9 +85,16 @@ internal readonly struct BackupEntry
             Key = reader.Bytes(),
             Value = reader.Bytes(),
         },
-        BackupEntryKind.Lease => new() { Kind = BackupEntryKind.Lease, Lease = reader.Fixed(), TimeToLive = reader.Varint(long.MaxValue) },
+        BackupEntryKind.Lease => ReadLease(ref reader),
         BackupEntryKind.Record => new() { Kind = BackupEntryKind.Record, Key = reader.Bytes(), Value = reader.Bytes() },
         BackupEntryKind.End => new() { Kind = BackupEntryKind.End, Revision = reader.Varint(long.MaxValue - 1) },
         var other => new() { Kind = other },
     };
+
+    private static BackupEntry ReadLease(ref WireReader reader)
+    {
+        (long id, long timeToLive) = (reader.Fixed(), reader.Varint(long.MaxValue));
+        long remaining = reader.Remaining > 0 ? reader.Varint(timeToLive) : timeToLive;
+        return new() { Kind = BackupEntryKind.Lease, Lease = id, TimeToLive = timeToLive, Remaining = remaining };
+    }
 }

@@ -26,10 +26,13 @@ internal sealed class BackupEntryWriter
     /// <summary>Writes an entry that has only a kind.</summary>
     public void Mark(BackupEntryKind kind) => Add(kind, static _ => { });
 
-    public void Lease(long id, long timeToLive) => Add(BackupEntryKind.Lease, fields =>
+    /// <summary>Writes a lease. Only builds with machine format 6 can read a remaining time that is less than the time to live.</summary>
+    public void Lease(long id, long timeToLive, long? remaining = null) => Add(BackupEntryKind.Lease, fields =>
     {
         fields.Fixed(id);
         fields.Varint(timeToLive);
+        if (remaining < timeToLive)
+            fields.Varint(remaining.Value);
     });
 
     public void Record(ReadOnlyMemory<byte> name, ReadOnlyMemory<byte> value) => Add(BackupEntryKind.Record, fields =>

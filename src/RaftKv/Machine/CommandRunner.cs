@@ -173,7 +173,7 @@ internal sealed class CommandRunner
     {
         if (read.Term != entry.Position.Term.Value)
             return _operations.Refuse(StoreStatus.OtherTerm, read.Term);
-        Leases.Take(read, entry.Position.Index.Value);
+        Leases.Take(read, entry.Position.Index.Value, _journal);
         return _operations.Done(null);
     }
 }

@@ -32,6 +32,20 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
+    public async Task A_new_job_runs_for_a_time_that_passes_between_the_start_of_the_host_and_its_registration()
+    {
+        await using JobFleet fleet = await CreateAsync(members: 3);
+        fleet.Cluster.Partition(fleet.Cluster.Members[0]);
+        await fleet.StartHostAsync(0);
+
+        fleet.Clock.Advance(TimeSpan.FromDays(1));
+        fleet.Cluster.Heal();
+
+        await fleet.UntilCompletedAsync(First);
+        Assert.Equal([First], await fleet.ListCompletedAsync());
+    }
+
+    [Fact]
     public async Task An_interval_job_stays_on_schedule_when_restarts_are_more_frequent_than_its_interval()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);

@@ -66,6 +66,15 @@ internal sealed class JobFleet : IAsyncDisposable
 
     public async Task StartAsync(int replica)
     {
+        await StartHostAsync(replica);
+        await Until.True(async () => (await CheckAsync(replica)).Data.Count > 0 || this[replica].Log.Lines.Any(IsOfJob), "the replica has joined");
+
+        static bool IsOfJob(string line) => line.StartsWith("The job", StringComparison.Ordinal);
+    }
+
+    /// <summary>Starts a replica without waiting for its registration.</summary>
+    public async Task StartHostAsync(int replica)
+    {
         _hosts[replica] = TestHost.Build(_folder, [], builder =>
         {
             builder.Services.AddSingleton(this).AddSingleton(Connect(Cluster.Members[replica])).AddHealthChecks();
@@ -73,9 +82,6 @@ internal sealed class JobFleet : IAsyncDisposable
             Register(new RaftKvBuilder(builder.Services));
         });
         await this[replica].Host.StartAsync();
-        await Until.True(async () => (await CheckAsync(replica)).Data.Count > 0 || this[replica].Log.Lines.Any(IsOfJob), "the replica has joined");
-
-        static bool IsOfJob(string line) => line.StartsWith("The job", StringComparison.Ordinal);
     }
 
     public async Task StopAsync()
@@ -146,6 +152,10 @@ internal sealed class JobFleet : IAsyncDisposable
 
     private sealed class WallClock(JobFleet fleet, int replica) : TimeProvider
     {
+        public override long TimestampFrequency => fleet.Clock.TimestampFrequency;
+
+        public override long GetTimestamp() => fleet.Clock.GetTimestamp();
+
         public override DateTimeOffset GetUtcNow() => fleet.Clock.GetUtcNow() + fleet.ClockErrors[replica];
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>

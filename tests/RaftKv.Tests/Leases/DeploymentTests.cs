@@ -40,6 +40,24 @@ public sealed class DeploymentTests
         await UntilGoneAsync(cluster, "expiring");
     }
 
+    [Fact, Long]
+    public async Task A_key_of_fifty_seconds_expires_on_time_during_rolling_restarts_every_few_seconds()
+    {
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, _time);
+        await cluster.Members[0].PutAsync("expiring", "", new PutOptions { TimeToLive = 50 * Second });
+
+        for (int restart = 0; restart < 12; restart++)
+        {
+            _time.Advance(4 * Second);
+            await cluster.RestartAsync(cluster.Members[restart % 3]);
+            await UntilServedAsync(cluster);
+        }
+        Assert.NotNull(await cluster.Members[0].GetAsync("expiring"));
+
+        _time.Now = 53.5 * Second;
+        await UntilGoneAsync(cluster, "expiring");
+    }
+
     [Theory]
     [InlineData(1, "read")]
     [InlineData(1, "serializable read")]

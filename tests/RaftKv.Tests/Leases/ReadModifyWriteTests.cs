@@ -20,6 +20,25 @@ public sealed class ReadModifyWriteTests
         Assert.Equal(lease, (await member.Store.GetAsync("hits"))!.Lease);
     }
 
+    [Fact]
+    public async Task An_optimistic_transaction_whose_key_expires_before_the_commit_runs_again_and_sets_a_new_expiry()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        long lease = (await member.Store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
+        await member.Store.PutAsync("hits", "1", new PutOptions { Lease = lease });
+
+        await member.Store.TransactAsync(async transaction =>
+        {
+            bool isNew = await transaction.GetAsync("hits") is null;
+            if (!isNew)
+                await member.Store.Leases.RevokeAsync(lease);
+            transaction.Put("hits", isNew ? "1" : "2", isNew ? Hour : null);
+        });
+
+        KeyValue pair = (await member.Store.GetAsync("hits"))!;
+        Assert.Equal(("1", true), (pair.ValueText, pair.Lease != 0));
+    }
+
     [Theory]
     [InlineData("get put", true)]
     [InlineData("get put put", true)]

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Numerics;
 using System.Security.Cryptography;
 using RaftKv.Commands;
 using RaftKv.Machine;
@@ -14,15 +15,25 @@ internal static class StoreTables
 
     private const int PageLeases = 4096;
     private const int PageDeletions = 64;
+    private const long StepMillisMin = 1000;
+    private const long StepMillisMax = 3_600_000;
 
     /// <summary>Lists a page of blobs from one read view.</summary>
     public delegate IReadOnlyList<NamedBlob> Lister(ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> after, int count);
 
     public static Lister Of(MvccReadTransaction view) => (prefix, after, count) => view.ListBlobs(prefix.Span, after.Span, count);
 
-    public static IEnumerable<ReadOnlyMemory<byte>> Leases(Lister list) =>
-        Entries(BackupEntryKind.Leases, Pages(list, BlobNames.Leases, PageLeases), static (entries, lease) =>
-            entries.Lease(BlobNames.LeaseOf(lease.Name.Span), LeaseRecord.Decode(lease.Value).TimeToLive));
+    public static Lister Of(MvccWriteTransaction batch) => (prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count);
+
+    /// <summary>Encodes all leases.</summary>
+    /// <param name="list">Lists the blobs.</param>
+    /// <param name="clock">The cluster's clock. Null omits the remaining times, which builds before machine format 6 cannot read.</param>
+    public static IEnumerable<ReadOnlyMemory<byte>> Leases(Lister list, ClockTime? clock) =>
+        Entries(BackupEntryKind.Leases, Pages(list, BlobNames.Leases, PageLeases), (entries, blob) =>
+        {
+            (long id, LeaseRecord lease) = (BlobNames.LeaseOf(blob.Name.Span), LeaseRecord.Decode(blob.Value));
+            entries.Lease(id, lease.TimeToLive, clock is { } now ? RoundedRemaining(lease, now.For(id)) : null);
+        });
 
     /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Records(Lister list) =>
@@ -32,8 +43,15 @@ internal static class StoreTables
                 entries.Record(BlobNames.RecordOf(record.Name.Span).ToArray(), StoredRecords.Read("", record.Value).Value);
         });
 
-    public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive) =>
-        batch.PutBlob(BlobNames.Lease(id), new LeaseRecord(timeToLive, BackupLoader.RecordVersion, timeToLive).Encode().Span);
+    public static void PutLease(MvccWriteTransaction batch, long id, long timeToLive, long? remaining = null) =>
+        batch.PutBlob(BlobNames.Lease(id), new LeaseRecord(timeToLive, BackupLoader.RecordVersion, remaining ?? timeToLive).Encode().Span);
+
+    /// <summary>Gives every lease its full time to live.</summary>
+    public static void RenewLeases(MvccWriteTransaction batch)
+    {
+        foreach (NamedBlob blob in Pages(Of(batch), BlobNames.Leases, PageLeases).SelectMany(static page => page))
+            PutLease(batch, BlobNames.LeaseOf(blob.Name.Span), LeaseRecord.Decode(blob.Value).TimeToLive);
+    }
 
     public static void PutRecord(MvccWriteTransaction batch, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
         batch.PutBlob(BlobNames.Record(name), StoredRecords.Write(value, BackupLoader.RecordVersion));
@@ -60,6 +78,13 @@ internal static class StoreTables
     {
         for (ReadOnlyMemory<byte> after = default; list(prefix, after, count) is [_, ..] page; after = page[^1].Name)
             yield return page;
+    }
+
+    // A changed table is saved again, so the time advances in steps of at most 1% of the time to live. Powers of two make many leases step together.
+    private static long RoundedRemaining(in LeaseRecord lease, long clock)
+    {
+        long step = 1L << BitOperations.Log2((ulong)Math.Clamp(lease.TimeToLive / 100, StepMillisMin, StepMillisMax));
+        return Math.Max(1, lease.RemainingAt(clock / step * step));
     }
 
     private static IEnumerable<ReadOnlyMemory<byte>> Entries(

@@ -70,7 +70,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         else if (entry.Kind == BackupEntryKind.Records)
             StoreTables.Clear(_batch, BlobNames.Record([]));
         else if (entry.Kind == BackupEntryKind.Lease)
-            StoreTables.PutLease(_batch, entry.Lease, entry.TimeToLive);
+            StoreTables.PutLease(_batch, entry.Lease, entry.TimeToLive, entry.Remaining);
         else if (entry.Kind == BackupEntryKind.Record)
             StoreTables.PutRecord(_batch, entry.Key.Span, entry.Value.Span);
     }

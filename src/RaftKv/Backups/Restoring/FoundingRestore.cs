@@ -132,13 +132,16 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             batch.Compact(batch.Revision);
             batch.Commit(store.Applied);
         }
-        byte[] source = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}"));
+        // A resumed restore must send the same bytes, even if the format was raised meanwhile.
+        bool hasTimes = progress is null ? node.Status.ActiveFormat.Machine >= MachineFormat.Sixth : progress.Source.Span.EndsWith(" times"u8);
+        byte[] source = Encoding.ASCII.GetBytes(
+            string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}{(hasTimes ? " times" : "")}"));
         (long offset, long sent) = (0, progress?.Offset ?? 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.Newest + StoreRecovery.RevisionBump;
         Queue<(LoadCommand, Task)> inFlight = new();
         Task sending = Task.CompletedTask;
-        Stream(view, revision, memory.AnswerBytes, bytes =>
+        Stream(view, revision, hasTimes, memory.AnswerBytes, bytes =>
         {
             // The job's thread blocks here until fewer pieces are in flight. A simulation cannot block, so there the pieces queue up.
             for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
@@ -164,7 +167,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     }
 
     // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset.
-    private void Stream(MvccReadTransaction view, long revision, long sortBytes, Action<ReadOnlyMemory<byte>> take)
+    private void Stream(MvccReadTransaction view, long revision, bool hasTimes, long sortBytes, Action<ReadOnlyMemory<byte>> take)
     {
         BackupEntryWriter entries = new();
         view.ReadVersions(
@@ -180,7 +183,8 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             sortBytes);
         entries.Record(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
         take(entries.Written);
-        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view)).Concat(StoreTables.Records(StoreTables.Of(view))))
+        ClockTime? clock = hasTimes ? ClockRecord.Read(view).Reading.Time : null;
+        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view), clock).Concat(StoreTables.Records(StoreTables.Of(view))))
             take(table);
         entries.Clear();
         entries.End(revision);

@@ -41,6 +41,10 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
                 if (batch.GetBlob(BlobNames.Lease(entry.Lease)) is null && _unknownLeases.Add(entry.Lease))
                     StoreTables.PutLease(batch, entry.Lease, UnknownLeaseMilliseconds);
                 break;
+            case BackupEntryKind.Leases when !_hasJournal && revision > known:
+                // Only a journal tells which leases were renewed before the target revision.
+                StoreTables.RenewLeases(batch);
+                break;
             case BackupEntryKind.Lease when !_hasJournal && _unknownLeases.Contains(entry.Lease):
                 StoreTables.PutLease(batch, entry.Lease, entry.TimeToLive);
                 break;
@@ -80,7 +84,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
     private static bool IsOfApplication(ReadOnlySpan<byte> record) => !record.StartsWith("raftkv/"u8) && !record.SequenceEqual("etcd/members"u8);
 
     private static int CountRecords(MvccWriteTransaction batch) =>
-        StoreTables.Pages((prefix, after, count) => batch.ListBlobs(prefix.Span, after.Span, count), BlobNames.Record([]), StoreTables.PageRecords)
+        StoreTables.Pages(StoreTables.Of(batch), BlobNames.Record([]), StoreTables.PageRecords)
             .Sum(static page => page.Count(static blob => IsOfApplication(BlobNames.RecordOf(blob.Name.Span))));
 
     private void Compare(MvccWriteTransaction batch, in BackupEntry record)

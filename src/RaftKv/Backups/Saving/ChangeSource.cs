@@ -11,12 +11,14 @@ internal sealed class ChangeSource
 
     private readonly BackupJob _job;
     private readonly MvccReadTransaction _view;
+    private readonly ClockTime? _clock;
     private MvccStore? _store;
 
     public ChangeSource(BackupJob job)
     {
         (_job, _view) = (job, job.Hold(store => (_store = store).BeginRead()));
-        Digests = (StoreTables.Digest(StoreTables.Leases(List)), StoreTables.Digest(StoreTables.Records(List)));
+        _clock = job.Read(() => ClockRecord.Read(_view)) is var clock && clock != ClockRecord.None ? clock.Reading.Time : null;
+        Digests = (StoreTables.Digest(StoreTables.Leases(List, _clock)), StoreTables.Digest(StoreTables.Records(List)));
     }
 
     public long Revision => _view.Revision;
@@ -37,14 +39,15 @@ internal sealed class ChangeSource
     {
         BackupEntryWriter end = new();
         end.End(Revision);
+        bool keepsLeases = saved?.Leases == Digests.Leases;
         bool writesRecords = saved?.Records != Digests.Records;
         TransientValues[] rules = _job.Read(() => TransientRecords.Read(_view));
         TableChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != TableChangeKind.EmptyPut
             || Array.Exists(rules, rule => change.Name.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
-        bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords);
+        bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords || !keepsLeases);
         return Versions(from)
             .Concat(writesJournal ? JournalEntries.Write(changes!) : [])
-            .Concat(saved?.Leases == Digests.Leases ? [] : StoreTables.Leases(List))
+            .Concat(keepsLeases ? [] : StoreTables.Leases(List, _clock))
             .Concat(writesRecords || writesJournal ? StoreTables.Records(List) : [])
             .Append(end.Written);
     }

@@ -30,7 +30,7 @@ internal static class BackupLoader
             if (entry.Kind == BackupEntryKind.Version)
                 batch.Load(entry.ToVersion());
             else if (entry.Kind == BackupEntryKind.Lease)
-                leases.TryGrant(entry.Lease, entry.TimeToLive, index);
+                leases.TryGrant(entry.Lease, entry.TimeToLive, index, entry.Remaining);
             else if (entry.Kind == BackupEntryKind.Record)
                 batch.PutBlob(BlobNames.Record(entry.Key.Span), StoredRecords.Write(entry.Value.Span, RecordVersion));
             else if (entry.Kind == BackupEntryKind.End)

@@ -23,11 +23,11 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
     public bool Has(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
 
     /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
-    public bool TryGrant(long id, long timeToLive, long grant)
+    public bool TryGrant(long id, long timeToLive, long grant, long? remaining = null)
     {
         if (Has(id))
             return false;
-        LeaseRecord record = new(timeToLive, grant, timeToLive);
+        LeaseRecord record = new(timeToLive, grant, remaining ?? timeToLive);
         Write(id, record);
         _changes.Add(new LeaseChange(id, record));
         return true;
@@ -54,7 +54,7 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
     /// Stores what the leader of the current term has measured. Each expired lease is deleted at a revision of its own. The clock and the other
     /// readings change no revision.
     /// </summary>
-    public void Take(ReadLeasesCommand read, long index)
+    public void Take(ReadLeasesCommand read, long index, TableJournal? journal = null)
     {
         if (read.Clock is not null)
             (Clock = new ClockRecord(index, read.Clock)).Write(transaction);
@@ -75,8 +75,12 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
             }
             if (reading.Remaining > 0)
             {
-                long? deadline = reading.Remaining < LeaseReading.Held ? read.Clock?.Time.For(reading.Id) + reading.Remaining : null;
-                Write(reading.Id, record with { Remaining = Math.Min(reading.Remaining, record.TimeToLive), Deadline = deadline });
+                long? now = read.Clock?.Time.For(reading.Id);
+                long? deadline = reading.Remaining < LeaseReading.Held ? now + reading.Remaining : null;
+                LeaseRecord updated = record with { Remaining = Math.Min(reading.Remaining, record.TimeToLive), Deadline = deadline };
+                Write(reading.Id, updated);
+                if (updated.Remaining > record.RemainingAt(now ?? 0))
+                    journal?.NoteLease(new LeaseChange(reading.Id, updated), transaction.Revision);
                 continue;
             }
             transaction.BeginCommand();

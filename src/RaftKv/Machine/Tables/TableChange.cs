@@ -5,6 +5,8 @@ internal enum TableChangeKind : byte
 {
     RecordPut = 1,
     RecordDeleted = 2,
+
+    /// <summary>A lease was granted, or its stored deadline was extended.</summary>
     LeaseGranted = 3,
     LeaseEnded = 4,
 

@@ -288,6 +288,10 @@ internal sealed class JobStory : ILogger, IDisposable
 
     private sealed class WallClock(JobStory story, Replica replica, TimeProvider process) : TimeProvider
     {
+        public override long TimestampFrequency => process.TimestampFrequency;
+
+        public override long GetTimestamp() => process.GetTimestamp();
+
         public override DateTimeOffset GetUtcNow() => story.Now + replica.ClockError;
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
