@@ -49,14 +49,18 @@ public sealed class RemainingTimeTests
     public async Task A_revision_inside_a_file_includes_an_earlier_renewal(bool hasJournal)
     {
         await using Site site = new();
-        KeyValueStore store = await OpenAsync(site, "old", site.Backup);
+        KeyValueStore store = await OpenAsync(site, "old");
         await PutBothAsync(store);
         await AdvanceAsync(store, 29 * Day);
-        await Site.SavedAsync(store);
         await store.DisposeAsync();
+        store = await OpenAsync(site, "old", site.Backup with { Interval = TimeSpan.FromHours(1) });
+        await Until.True(() => store.BackupStatus!.LastGood is not null, "the first backup is saved");
+        if (!hasJournal)
+        {
+            await store.DisposeAsync();
+            store = await OpenAsync(site, "old");
+        }
 
-        // A member without the setting keeps no journal. With it, the next file after the first round is saved when the member stops.
-        store = await OpenAsync(site, "old", hasJournal ? site.Backup with { Interval = TimeSpan.FromHours(1) } : null);
         await store.Leases.KeepAliveAsync(1);
         long revision = await Site.PutAsync(store, "other");
         await Site.PutAsync(store, "other");

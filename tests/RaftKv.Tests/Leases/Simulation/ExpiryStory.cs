@@ -239,7 +239,7 @@ internal sealed class ExpiryStory
     private void Pass(long micros)
     {
         long end = Now + micros;
-        Until(() => Now >= end);
+        Until(() => Now >= end, microsMax: micros);
     }
 
     private void Until(Func<bool> condition, long microsMax = 60 * Second)
