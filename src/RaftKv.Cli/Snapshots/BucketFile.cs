@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Cli.Tools;
 
 namespace RaftKv.Cli.Snapshots;
 
@@ -20,7 +21,7 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     /// <summary>Uploads what a callback writes, atomically, and returns its length.</summary>
     public async Task<long> UploadAsync(Func<FileStream, Task> fill, CancellationToken cancellationToken)
     {
-        DirectoryInfo scratch = Directory.CreateTempSubdirectory("raftkv-upload-");
+        DirectoryInfo scratch = ScratchFolder.Create("upload");
         try
         {
             string path = Path.Combine(scratch.FullName, "snapshot");
@@ -37,13 +38,16 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     }
 
     /// <exception cref="IOException">There is no such file, or it cannot be read.</exception>
-    public async Task DownloadAsync(string path, CancellationToken cancellationToken)
+    public void Download(BackupPlace folder, string path)
     {
         try
         {
-            await using Stream content = await Folder.OpenAsync(Name, cancellationToken);
-            await using FileStream copy = PrivateFiles.Create(path);
-            await content.CopyToAsync(copy, cancellationToken);
+            using FileStream copy = PrivateFiles.Create(path);
+            folder.Copy(Name, copy);
+        }
+        catch (InvalidDataException unusable)
+        {
+            throw new IOException($"{this} cannot be read: {unusable.Message}", unusable);
         }
         catch (FileNotFoundException)
         {

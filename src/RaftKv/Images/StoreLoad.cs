@@ -50,6 +50,9 @@ public sealed class StoreLoad : IDisposable
 
     internal IReadOnlyList<Command> Undecided => _undecided;
 
+    /// <summary>The open batch. It is valid until the next call of this class.</summary>
+    internal MvccWriteTransaction Batch => _batch;
+
     /// <summary>Adds a version or a deletion; see <see cref="MvccWriteTransaction.Load"/>. Add all versions before the first log entry.</summary>
     /// <exception cref="ArgumentException">The version is out of order, or its key is longer than <see cref="MvccStore.KeyBytesMax"/>.</exception>
     public void Add(in StoredVersion version)

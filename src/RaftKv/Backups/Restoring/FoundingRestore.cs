@@ -116,25 +116,32 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
 
     private async Task SendAsync(RestoreOptions restore, LoadProgress? progress)
     {
-        BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), cancellationToken);
+        RestoreReporter reporter = new(_threads.Scheduler, Tell, Warn);
+        BackupPlace place = new(BackupPlace.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken);
         BackupCatalog catalog = new(place);
         RestorePlan plan = progress is null ? catalog.Choose(restore, options.TimeProvider.GetUtcNow()) : Resume(catalog, progress);
+        if (plan.Warning is { } warning)
+            Warn(warning);
         Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
         StoreMemory memory = options.DivideMemory();
         using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
         using MvccStore store = new StateBuilder(place, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
+            RestoredState.Finish(batch);
             batch.Compact(batch.Revision);
             batch.Commit(store.Applied);
         }
-        byte[] source = Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}"));
+        // A resumed restore must send the same bytes, even if the format was raised meanwhile.
+        bool hasTimes = progress is null ? node.Status.ActiveFormat.Machine >= MachineFormat.Sixth : progress.Source.Span.EndsWith(" times"u8);
+        byte[] source = Encoding.ASCII.GetBytes(
+            string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}{(hasTimes ? " times" : "")}"));
         (long offset, long sent) = (0, progress?.Offset ?? 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.Newest + StoreRecovery.RevisionBump;
         Queue<(LoadCommand, Task)> inFlight = new();
         Task sending = Task.CompletedTask;
-        Stream(view, revision, memory.AnswerBytes, bytes =>
+        Stream(view, revision, hasTimes, memory.AnswerBytes, bytes =>
         {
             // The job's thread blocks here until fewer pieces are in flight. A simulation cannot block, so there the pieces queue up.
             for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
@@ -143,6 +150,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
                 sending = EnqueueAsync(sending, inFlight, new(source, offset + at, piece.ToArray()));
             }
             offset += bytes.Length;
+            reporter.Progress(() => $"has sent {offset >> 20} MiB of the restored state to the cluster");
             if (sending.IsCompleted)
                 sending.GetAwaiter().GetResult();
         });
@@ -159,7 +167,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     }
 
     // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset.
-    private void Stream(MvccReadTransaction view, long revision, long sortBytes, Action<ReadOnlyMemory<byte>> take)
+    private void Stream(MvccReadTransaction view, long revision, bool hasTimes, long sortBytes, Action<ReadOnlyMemory<byte>> take)
     {
         BackupEntryWriter entries = new();
         view.ReadVersions(
@@ -175,7 +183,8 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
             sortBytes);
         entries.Record(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
         take(entries.Written);
-        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view)).Concat(StoreTables.Records(StoreTables.Of(view))))
+        ClockTime? clock = hasTimes ? ClockRecord.Read(view).Reading.Time : null;
+        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view), clock).Concat(StoreTables.Records(StoreTables.Of(view))))
             take(table);
         entries.Clear();
         entries.End(revision);
@@ -253,4 +262,6 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
     }
 
     private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
+
+    private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
 }
