@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using RaftKv.Backups;
+using RaftKv.Backups.Buckets;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Testing.Backups;
@@ -10,6 +11,7 @@ namespace RaftKv.Tests.Backups;
 public sealed class DownloadTests
 {
     private readonly InstantScheduler _time = new(default, new SplittableRandom(1));
+    private readonly ManualTime _timeouts = new();
     private readonly List<string> _reports = [];
 
     [Fact]
@@ -87,8 +89,68 @@ public sealed class DownloadTests
 
         Assert.InRange(_time.GetElapsedTime(0).TotalSeconds, 300, 310);
         Assert.InRange(requests, 30, 70);
-        Assert.Equal("Busy 1. The request is retried for up to 5 minutes.", _reports[0]);
+        Assert.Equal("Cannot list the backups: Busy 1. The request is retried for up to 5 minutes.", _reports[0]);
         Assert.InRange(_reports.Count, 15, 31);
+    }
+
+    [Theory]
+    [InlineData("list")]
+    [InlineData("open")]
+    [InlineData("read")]
+    public void A_call_that_hangs_is_cancelled_reported_and_retried(string hanging)
+    {
+        MemoryTarget files = new();
+        byte[] content = [.. Enumerable.Range(0, Download.AheadBytesMax).Select(static at => (byte)(at % 251))];
+        BackupName name = Add(files, 1, content);
+        using ManualResetEventSlim released = new();
+        TokenTarget tokens = new(files);
+        CancellationToken abandoned = default;
+        int calls = 0;
+        UnreliableTarget target = new(tokens) { BeforeRead = (_, position) => Hang(position > 0 ? "read" : "first read") };
+        tokens.BeforeRequest = Hang;
+        BackupPlace place = TimedPlace(target);
+
+        Assert.Equal([name.ToString()], place.List());
+        Assert.Equal(content, place.Read(name).SelectMany(static piece => piece.ToArray()));
+
+        released.Set();
+        Assert.True(abandoned.IsCancellationRequested);
+        string failed = hanging == "list" ? "list the backups" : $"read {name} at offset {(hanging == "open" ? 0 : 256 * 1024)}";
+        Assert.StartsWith($"Cannot {failed}: The backup target made no progress for 100 s.", Assert.Single(_reports), StringComparison.Ordinal);
+
+        // Ignores the token, which is the harder case.
+        void Hang(string call)
+        {
+            if (call != hanging || Interlocked.Increment(ref calls) > 1)
+                return;
+            abandoned = tokens.Last;
+            ThreadPool.QueueUserWorkItem(_ => _timeouts.Advance(BucketRequest.IdleTimeMax));
+            released.Wait(Until.Patience, CancellationToken.None);
+        }
+    }
+
+    [Fact]
+    public void A_slow_download_that_makes_progress_does_not_time_out()
+    {
+        MemoryTarget files = new();
+        BackupName name = Add(files, 1, new byte[Download.AheadBytesMax]);
+        TokenTarget tokens = new(files);
+        UnreliableTarget target = new(tokens)
+        {
+            BeforeRead = (_, _) =>
+            {
+                _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
+                TransferContext.Current!.Progress();
+                _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
+                tokens.Last.ThrowIfCancellationRequested();
+            },
+        };
+
+        foreach (ReadOnlyMemory<byte> _ in TimedPlace(target).Read(name))
+            _timeouts.Advance(2 * BucketRequest.IdleTimeMax);
+
+        Assert.Empty(_reports);
+        Assert.Equal(1, files.Requests);
     }
 
     [Fact]
@@ -115,8 +177,8 @@ public sealed class DownloadTests
 
         Assert.Collection(
             _reports,
-            static report => Assert.StartsWith("has read 0 MiB of the full backup", report, StringComparison.Ordinal),
-            static report => Assert.StartsWith("has applied 0 of", report, StringComparison.Ordinal));
+            static report => Assert.Matches("^has read [1-9][0-9.]* (bytes|KiB) of the full backup", report),
+            static report => Assert.Matches("^has applied 0 of [0-9]+ change files, and has read [1-9]", report));
     }
 
     [Fact]
@@ -153,4 +215,32 @@ public sealed class DownloadTests
     }
 
     private BackupPlace Place(IBackupTarget target) => new(target, _time, new RestoreReporter(_time, _reports.Add, _reports.Add), default);
+
+    private BackupPlace TimedPlace(IBackupTarget target) => new(target, _time, _timeouts, new(_time, _reports.Add, _reports.Add), default);
+
+    /// <summary>Remembers the token of the last listing or opening.</summary>
+    private sealed class TokenTarget(IBackupTarget inner) : IBackupTarget
+    {
+        public Action<string> BeforeRequest { get; set; } = static _ => { };
+
+        public CancellationToken Last { get; private set; }
+
+        public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken)
+        {
+            Last = cancellationToken;
+            BeforeRequest("open");
+            return inner.OpenAsync(name, cancellationToken);
+        }
+
+        public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+        {
+            Last = cancellationToken;
+            BeforeRequest("list");
+            return inner.ListAsync(cancellationToken);
+        }
+
+        public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw new NotSupportedException();
+
+        public Task DeleteAsync(string name, CancellationToken cancellationToken) => throw new NotSupportedException();
+    }
 }

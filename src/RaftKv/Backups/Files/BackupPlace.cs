@@ -1,3 +1,5 @@
+using RaftKv.Node.Threads;
+
 namespace RaftKv.Backups;
 
 /// <summary>Reads files from a backup target for a restore, and retries what fails. The methods block the calling thread.</summary>
@@ -16,9 +18,16 @@ internal sealed class BackupPlace
     /// <param name="reporter">Receives progress and retries. May be null.</param>
     /// <param name="cancellationToken">Cancels each wait, even if the target ignores the token.</param>
     public BackupPlace(IBackupTarget target, TimeProvider time, RestoreReporter? reporter, CancellationToken cancellationToken)
+        : this(target, time, TimeoutClockOf(target, time), reporter, cancellationToken)
+    {
+    }
+
+    /// <summary>Lets a test choose the clock of each <see cref="TargetAttempt"/>.</summary>
+    public BackupPlace(
+        IBackupTarget target, TimeProvider time, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
     {
         (_target, _threads, Reporter, _cancellation) = (target, new BackupThreads(time), reporter, cancellationToken);
-        _retry = new TargetRetry(_threads, reporter);
+        _retry = new TargetRetry(_threads, reporter, timeoutClock);
     }
 
     public RestoreReporter? Reporter { get; }
@@ -28,7 +37,7 @@ internal sealed class BackupPlace
             ? BucketUrl.Open(folder)
             : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
 
-    public IReadOnlyList<string> List() => _retry.Run(() => TargetRetry.Await(_target.ListAsync(_cancellation), _cancellation), _cancellation);
+    public IReadOnlyList<string> List() => _retry.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
 
     /// <summary>Copies any file as it is.</summary>
     public void Copy(string name, Stream destination)
@@ -72,6 +81,10 @@ internal sealed class BackupPlace
     /// <summary>Describes the target for messages.</summary>
     public override string ToString() => _target.ToString() ?? "the target";
 
+    // A simulation has only one thread, so it cannot abandon a call. A folder's calls cannot be cancelled, and a retry would block in the same way.
+    private static TimeProvider? TimeoutClockOf(IBackupTarget target, TimeProvider time) =>
+        Scheduler.Of(time) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
+
     // Does not wait for the thread, which may hang in the target.
     private static void Close((Download Download, Task Ahead) file) =>
         _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
@@ -82,6 +95,12 @@ internal sealed class BackupPlace
         using PieceStream file = new(pieces);
         foreach (ReadOnlyMemory<byte> piece in BackupFrames.Read(name, file))
             yield return piece;
+    }
+
+    private IReadOnlyList<string> ListOnce()
+    {
+        using TargetAttempt attempt = _retry.Begin(_cancellation);
+        return attempt.List(_target);
     }
 
     // Each download gets its own thread, because a target may block.

@@ -17,7 +17,9 @@ internal sealed class Download(IBackupTarget target, string name, TargetRetry re
     private readonly Lock _lock = new();
     private readonly Queue<ReadOnlyMemory<byte>> _ahead = new();
     private ExceptionDispatchInfo? _failure;
+    private TargetAttempt? _attempt;
     private Stream? _file;
+    private byte[] _buffer = [];
     private long _offset;
     private bool _isClaimed;
     private bool _hasEnded;
@@ -47,42 +49,47 @@ internal sealed class Download(IBackupTarget target, string name, TargetRetry re
         while (_ahead.TryDequeue(out ReadOnlyMemory<byte> piece))
             yield return piece;
         _failure?.Throw();
-        for (byte[]? buffer = null; !_hasEnded;)
-            yield return Fill(buffer ??= new byte[PieceBytes]);
+        for (bool isFirst = true; !_hasEnded; isFirst = false)
+            yield return Fill(isFirst ? new byte[PieceBytes] : _buffer);
     }
 
     /// <summary>Closes the file. Do not call it while another thread is reading ahead.</summary>
     public void Dispose()
     {
-        Stream? file = _file;
-        _file = null;
-        file?.Dispose();
+        TargetAttempt? attempt = _attempt;
+        (_attempt, _file) = (null, null);
+        attempt?.Dispose();
     }
 
     private ReadOnlyMemory<byte> Fill(byte[] buffer)
     {
+        _buffer = buffer;
         int filled = 0;
-        while (filled < buffer.Length && !_hasEnded)
+        while (filled < _buffer.Length && !_hasEnded)
         {
-            int read = retry.Run(() => Read(buffer, filled), cancellationToken);
+            int read = retry.Run(() => Read(_buffer, filled), () => $"Cannot read {name} at offset {_offset}", cancellationToken);
             (filled, _offset, _hasEnded) = (filled + read, _offset + read, read == 0);
         }
-        return buffer.AsMemory(0, filled);
+        return _buffer.AsMemory(0, filled);
     }
 
     private int Read(byte[] buffer, int at)
     {
         try
         {
+            _attempt ??= retry.Begin(cancellationToken);
             if (_file is null)
             {
-                _file = TargetRetry.Await(target.OpenAsync(name, cancellationToken), cancellationToken);
+                _file = _attempt.Open(target, name);
                 Skip(_file, _offset);
             }
-            return _file.Read(buffer, at, buffer.Length - at);
+            Stream file = _file;
+            return _attempt.Call(() => file.Read(buffer, at, buffer.Length - at));
         }
         catch
         {
+            // An abandoned read may still write to the old buffer.
+            _buffer = [.. buffer];
             Dispose();
             throw;
         }
@@ -92,14 +99,11 @@ internal sealed class Download(IBackupTarget target, string name, TargetRetry re
     {
         if (count > 0 && file.CanSeek)
         {
-            file.Seek(count, SeekOrigin.Begin);
+            _attempt!.Call(() => file.Seek(count, SeekOrigin.Begin));
             return;
         }
         byte[] skipped = new byte[Math.Min(PieceBytes, count)];
         for (int read = 1; count > 0 && read > 0; count -= read)
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            read = file.Read(skipped, 0, (int)Math.Min(skipped.Length, count));
-        }
+            read = _attempt!.Call(() => file.Read(skipped, 0, (int)Math.Min(skipped.Length, count)));
     }
 }

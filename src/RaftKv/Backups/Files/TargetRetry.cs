@@ -1,22 +1,20 @@
 namespace RaftKv.Backups;
 
 /// <summary>Repeats a restore's request to its target, with exponential backoff. The calling thread blocks meanwhile.</summary>
-internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? reporter)
+internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? reporter, TimeProvider? timeoutClock)
 {
     public static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(5);
 
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan PauseMax = TimeSpan.FromSeconds(10);
 
-    /// <summary>Blocks until a request has completed. The token cancels the wait even if the target ignores it.</summary>
-    public static T Await<T>(Task<T> request, CancellationToken cancellationToken)
-    {
-        Task.WaitAny([request], cancellationToken);
-        return request.GetAwaiter().GetResult();
-    }
+    public TargetAttempt Begin(CancellationToken cancellationToken) => new(timeoutClock, cancellationToken);
 
     /// <summary>Throws the request's last exception if it is permanent, or if the request has failed for <see cref="TimeMax"/>.</summary>
-    public T Run<T>(Func<T> request, CancellationToken cancellationToken)
+    /// <param name="request">Makes one attempt.</param>
+    /// <param name="describe">Returns what has failed, such as "Cannot list the backups".</param>
+    /// <param name="cancellationToken">Cancels the retries.</param>
+    public T Run<T>(Func<T> request, Func<string> describe, CancellationToken cancellationToken)
     {
         long start = threads.Scheduler.GetTimestamp();
         for (TimeSpan pause = PauseMin; ; pause = 2 * pause < PauseMax ? 2 * pause : PauseMax)
@@ -29,7 +27,7 @@ internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? report
             catch (Exception e) when (
                 !IsPermanent(e) && !cancellationToken.IsCancellationRequested && threads.Scheduler.GetElapsedTime(start) < TimeMax)
             {
-                reporter?.Retry($"{e.Message.TrimEnd('.')}. The request is retried for up to {TimeMax.TotalMinutes} minutes.");
+                reporter?.Retry($"{describe()}: {e.Message.TrimEnd('.')}. The request is retried for up to {TimeMax.TotalMinutes} minutes.");
             }
             // The jitter keeps parallel downloads from retrying together against a service that throttles them.
             threads.Rest(pause * (0.5 + ((threads.Scheduler.NextRandom() & 0xFF) / 512.0)), cancellationToken);

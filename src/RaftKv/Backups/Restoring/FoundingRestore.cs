@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using RaftKv.Commands;
+using RaftKv.Diagnostics;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
@@ -150,7 +151,7 @@ internal sealed class FoundingRestore(IRaftNode node, KeyValueStateMachine machi
                 sending = EnqueueAsync(sending, inFlight, new(source, offset + at, piece.ToArray()));
             }
             offset += bytes.Length;
-            reporter.Progress(() => $"has sent {offset >> 20} MiB of the restored state to the cluster");
+            reporter.Progress(() => $"has sent {FindingText.Size(offset)} of the restored state to the cluster");
             if (sending.IsCompleted)
                 sending.GetAwaiter().GetResult();
         });

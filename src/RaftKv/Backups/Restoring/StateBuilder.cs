@@ -1,3 +1,4 @@
+using RaftKv.Diagnostics;
 using RaftKv.Storage;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -25,8 +26,7 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
             foreach ((int done, (BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)) in place.ReadAll(changes).Index())
             {
                 progress?.Invoke(done + 1, changes.Count + 1);
-                place.Reporter?.Progress(() => $"has applied {done} of {changes.Count} change files");
-                Apply(replay, file, content);
+                Apply(replay, file, Reported(content, size => $"has applied {done} of {changes.Count} change files, and has read {size} of {file}"));
             }
             replay.Complete(plan.History.Id);
             progress?.Invoke(changes.Count + 1, changes.Count + 1);
@@ -80,13 +80,23 @@ internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOpti
         progress?.Invoke(0, 1);
         using StoreRestore copy = StoreRestore.Begin(directory, length: 0);
         long offset = 0;
-        foreach (ReadOnlyMemory<byte> piece in place.Read(full))
+        foreach (ReadOnlyMemory<byte> piece in Reported(place.Read(full), size => $"has read {size} of the full backup {full}"))
         {
             copy.Write(offset, piece.Span);
             offset += piece.Length;
-            place.Reporter?.Progress(() => $"has read {offset >> 20} MiB of the full backup {full}");
         }
         copy.Complete();
+    }
+
+    private IEnumerable<ReadOnlyMemory<byte>> Reported(IEnumerable<ReadOnlyMemory<byte>> content, Func<string, string> describe)
+    {
+        long bytes = 0;
+        foreach (ReadOnlyMemory<byte> piece in content)
+        {
+            bytes += piece.Length;
+            place.Reporter?.Progress(() => describe(FindingText.Size(bytes)));
+            yield return piece;
+        }
     }
 
     private RaftKvException Unusable(List<BackupName> files, Exception cause) => BackupCatalog.Refusal(

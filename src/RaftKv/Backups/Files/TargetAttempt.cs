@@ -1,0 +1,103 @@
+using RaftKv.Backups.Buckets;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// One attempt of a restore to list a target, or to open and read a file. A call that makes no progress for <see cref="BucketRequest.IdleTimeMax"/>
+/// is cancelled and abandoned. All calls share one token, because an open stream may keep it.
+/// </summary>
+internal sealed class TargetAttempt : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly bool _hasTimeout;
+    private readonly CancellationToken _cancellation;
+    private readonly CancellationTokenSource _deadline;
+    private readonly CancellationTokenSource _either;
+    private Task _call = Task.CompletedTask;
+    private Stream? _file;
+    private bool _isWaiting;
+
+    /// <param name="clock">Measures the timeout. If it is null, calls run on the caller's thread and never time out.</param>
+    /// <param name="cancellationToken">Cancels the restore.</param>
+    public TargetAttempt(TimeProvider? clock, CancellationToken cancellationToken)
+    {
+        (_hasTimeout, _cancellation) = (clock is not null, cancellationToken);
+        _deadline = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock ?? TimeProvider.System);
+        _either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _deadline.Token);
+    }
+
+    public IReadOnlyList<string> List(IBackupTarget target) => Call(() => target.ListAsync(_either.Token).GetAwaiter().GetResult());
+
+    /// <summary>Opens a file, which this attempt owns.</summary>
+    public Stream Open(IBackupTarget target, string name) => Call(() => _file = target.OpenAsync(name, _either.Token).GetAwaiter().GetResult());
+
+    /// <summary>Runs a call that may block. If this method throws, the call may still be running.</summary>
+    public T Call<T>(Func<T> call)
+    {
+        _cancellation.ThrowIfCancellationRequested();
+        if (!_hasTimeout)
+            return call();
+        T result = default!;
+        SetWaiting(true);
+        try
+        {
+            // The call gets its own thread, because a target may block and ignore the token.
+            _call = ThreadScheduler.Instance.RunAsync(() =>
+            {
+                TransferContext.Current = new TransferContext(Progress, ExpectedBytes: 0);
+                result = call();
+                return Task.CompletedTask;
+            });
+            ThreadScheduler.Instance.Block(_call, _either.Token);
+            _call.GetAwaiter().GetResult();
+            return result;
+        }
+        catch (Exception) when (_either.IsCancellationRequested)
+        {
+            _cancellation.ThrowIfCancellationRequested();
+            throw new IOException($"The backup target made no progress for {BucketRequest.IdleTimeMax.TotalSeconds} s.");
+        }
+        finally
+        {
+            SetWaiting(false);
+        }
+    }
+
+    /// <summary>Closes the file. If an abandoned call is still using or opening the file, it is closed when that call ends.</summary>
+    public void Dispose()
+    {
+        if (_call.IsCompleted)
+            Close();
+        else
+            _ = _call.ContinueWith(_ => Close(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    }
+
+    private void Close()
+    {
+        // The failure of an abandoned call was already reported as a timeout or a cancellation.
+        _ = _call.Exception;
+        _file?.Dispose();
+        _either.Dispose();
+        _deadline.Dispose();
+    }
+
+    // The timeout runs only during a call, because a file that was read ahead may wait long for its turn.
+    private void SetWaiting(bool isWaiting)
+    {
+        lock (_lock)
+        {
+            _isWaiting = isWaiting;
+            _deadline.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
+        }
+    }
+
+    private void Progress()
+    {
+        lock (_lock)
+        {
+            if (_isWaiting)
+                _deadline.CancelAfter(BucketRequest.IdleTimeMax);
+        }
+    }
+}
