@@ -73,6 +73,12 @@ internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : H
             call.HasRunFactory = true;
             if (call.Outcome is Task<T> shared)
             {
+                // FusionCache would log the same exception for each caller. It needs to see the exception only to fall back to a stale value.
+                if (shared.IsFaulted && !context.HasStaleValue)
+                {
+                    (call.Failure, context.Options.SkipMemoryCacheWrite) = (shared, true);
+                    return default!;
+                }
                 // If the other call did cache its value, that value has been invalidated since, and must not return to the cache.
                 context.Options.SkipMemoryCacheWrite = shared.IsCompletedSuccessfully;
                 return await shared.ConfigureAwait(false);

@@ -123,8 +123,9 @@ internal sealed partial class StoreBackplane(
         bool hasMissed = _position is null ? isReconnection : !AreSame(stored, _received);
         if (hasMissed && stored?.ModRevision > _position && _resumedFrom != _position)
             return (_resumedFrom = _position).Value;
+        // The first election of a new cluster often delays the first connection. That is not worth a log entry if no notification is stored.
         if (hasMissed)
-            await ResetAsync(subscription).ConfigureAwait(false);
+            await ResetAsync(subscription, isLogged: _position is not null || stored is not null).ConfigureAwait(false);
         (_received, _position) = (stored, start.Revision);
         return start.Revision;
     }
@@ -182,9 +183,10 @@ internal sealed partial class StoreBackplane(
         }
     }
 
-    private async Task ResetAsync(BackplaneSubscriptionOptions subscription)
+    private async Task ResetAsync(BackplaneSubscriptionOptions subscription, bool isLogged = true)
     {
         await reset.RunAsync(subscription.IncomingMessageHandlerAsync!, _stopping.Token).ConfigureAwait(false);
-        LogReset(logger, cache.CacheName);
+        if (isLogged)
+            LogReset(logger, cache.CacheName);
     }
 }

@@ -24,7 +24,10 @@ internal sealed class WaitingCalls
         }
         try
         {
-            return await result.ConfigureAwait(false);
+            T value = await result.ConfigureAwait(false);
+            if (call.Failure is { } failure)
+                await failure.ConfigureAwait(false);
+            return value;
         }
         finally
         {
@@ -56,6 +59,9 @@ internal sealed class WaitingCalls
 
         /// <summary>The completed factory of another call, or null.</summary>
         public Task? Outcome { get; set; }
+
+        /// <summary>A failed <see cref="Outcome"/> that was hidden from FusionCache, or null. The call throws its exception.</summary>
+        public Task? Failure { get; set; }
 
         public bool HasRunFactory { get; set; }
     }
