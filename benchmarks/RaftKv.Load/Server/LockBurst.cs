@@ -14,7 +14,7 @@ namespace RaftKv.Load.Server;
 /// </summary>
 internal sealed class LockBurst : IMeasurement
 {
-    private const int WarmUpSeconds = 4;
+    private const int WarmUpSeconds = 8;
     private const int LeaseSeconds = 600;
 
     private static readonly LockOptions Patient = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
@@ -68,12 +68,15 @@ internal sealed class LockBurst : IMeasurement
     private static async Task<List<Figure>> MeasureAsync(string what, IKeyValueStore store, Take take, int[] callers, int seconds, bool hasTargets)
     {
         await RunPhaseAsync(store, take, callers[0], Math.Min(seconds, WarmUpSeconds));
+        List<Phase> phases = [];
+        foreach (int count in callers)
+            phases.Add(await RunPhaseAsync(store, take, count, seconds));
+        // The baseline comes last, because a server that is not native is slow until the JIT compiler has finished.
         Phase alone = await RunPhaseAsync(store, take, callers: 0, seconds);
         List<Figure> figures = [new($"{what}: another caller's put alone, p99", alone.PutMillis, "ms")];
         double? fewRate = null;
-        foreach (int count in callers)
+        foreach ((int count, Phase phase) in callers.Zip(phases))
         {
-            Phase phase = await RunPhaseAsync(store, take, count, seconds);
             (string rate, string p99) = ($"{what}, {count:N0} callers: hand-overs", $"{what}, {count:N0} callers: another caller's put, p99");
             figures.Add(hasTargets && fewRate is { } few ? Figure.AtLeast(rate, phase.PerSecond, few, "/s") : new(rate, phase.PerSecond, "/s"));
             figures.Add(hasTargets ? Figure.Below(p99, phase.PutMillis, 3 * alone.PutMillis, "ms") : new(p99, phase.PutMillis, "ms"));
