@@ -42,7 +42,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await Resignation.WaitAsync(this).ConfigureAwait(false);
+        await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
     }
 
     /// <summary>Does the work while this replica is the leader.</summary>
@@ -74,7 +74,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                     await Task.Delay(TurnMin, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 while (persists() && !stoppingToken.IsCancellationRequested);
             }
-            catch (Exception failed) when (Outages.IsPassing(Store, failed))
+            catch (Exception failed) when (TransientFailures.IsPassing(Store, failed))
             {
                 HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
                 await Task.Delay(TurnMin, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -54,7 +54,7 @@ public static class ObjectExtensions
         services.AddKeyedSingleton(name, (provider, _) => open(builder.GetStore(provider)));
         services.TryAddSingleton(Get);
         services.AddSingleton<ObjectHealth>(provider => new ObjectHealth<TState>(builder.Key, Get(provider)));
-        services.AddSingleton<IHostedService>(provider => new ObjectStart<TState>(() => Get(provider)));
+        services.AddSingleton<IHostedService>(provider => new ObjectPreload<TState>(() => Get(provider)));
         services.AddSingleton(new ConfidentialPrefix(KeyPrefix, builder.Key));
         return builder;
 

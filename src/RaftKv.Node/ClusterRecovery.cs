@@ -147,7 +147,7 @@ public static class ClusterRecovery
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);
             using DataDirectory directory = DataDirectory.Take(root, owns: options.Storage is null);
-            FoundedDirectory.Make(directory, options, groups);
+            SeededDirectory.Make(directory, options, groups);
             return directory;
         });
     }

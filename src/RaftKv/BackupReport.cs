@@ -21,10 +21,11 @@ public sealed class BackupReport
     public static BackupReport Examine(RestoreOptions options, Action<long, long>? progress = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
-        return Examine(new BackupPlace(BackupPlace.TargetOf(options.Folder, options.Target), TimeProvider.System, null, cancellationToken), progress);
+        IBackupTarget target = BackupReader.TargetOf(options.Folder, options.Target);
+        return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken), progress);
     }
 
-    internal static BackupReport Examine(BackupPlace place, Action<long, long>? progress)
+    internal static BackupReport Examine(BackupReader place, Action<long, long>? progress)
     {
         IReadOnlyList<BackupHistory> histories = new BackupCatalog(place).Histories;
         (long done, long total) = (0, histories.Sum(static history => history.Fulls.Count + history.Changes.Count));

@@ -11,7 +11,7 @@ internal static class Recovery
         RaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
     {
         await ApplyAsync(node, options, cancellationToken).InPlace();
-        await new FoundingRestore(node, machine, options, cancellationToken).CompleteAsync().InPlace();
+        await new BootstrapRestore(node, machine, options, cancellationToken).CompleteAsync().InPlace();
     }
 
     // Waits without a timeout for committed entries to be applied. The exception is a single voter whose disk accepts no writes: it cannot commit the

@@ -39,7 +39,7 @@ public sealed record RestoreOptions
         set
         {
             ConfiguredOptions configured = new();
-            Time = configured.Value(value, Moments.Parse, Moments.Wanted) ?? Time;
+            Time = configured.Value(value, TimestampText.Parse, TimestampText.Wanted) ?? Time;
             _unreadable = configured.Mistakes.FirstOrDefault();
         }
     }

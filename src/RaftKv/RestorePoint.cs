@@ -11,10 +11,10 @@ namespace RaftKv;
 /// </remarks>
 public sealed class RestorePoint
 {
-    private readonly BackupPlace _place;
+    private readonly BackupReader _place;
     private readonly RestorePlan _plan;
 
-    private RestorePoint(BackupPlace place, RestorePlan plan) => (_place, _plan) = (place, plan);
+    private RestorePoint(BackupReader place, RestorePlan plan) => (_place, _plan) = (place, plan);
 
     /// <summary>The revision of the state.</summary>
     public long Revision => _plan.Revision;
@@ -43,7 +43,7 @@ public sealed class RestorePoint
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
             throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-        BackupPlace place = new(BackupPlace.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken);
+        BackupReader place = new(BackupReader.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken);
         return new RestorePoint(place, new BackupCatalog(place).Choose(options, time.GetUtcNow()));
     }
 

@@ -22,7 +22,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
     public IReadOnlyList<TextWriter> Files { get; init; } = [];
 
     /// <summary>Converts the node IDs in messages to etcd member IDs.</summary>
-    public MemberNumbers Numbers { get; } = new();
+    public MemberIdRewriter Numbers { get; } = new();
 
     public bool IsEnabled(LogLevel level) => level >= least && level != LogLevel.None;
 

@@ -42,7 +42,7 @@ internal static class ForceNewClusterCommand
                 ? Describe(StoreRecovery.ForceNewCluster(new KeyValueStoreOptions { DataDirectory = store, LogDirectory = log }, cluster!))
                 : new JsonObject
                 {
-                    ["member"] = $"{ClusterEntrance.Force(data, log, server).NodeId:x}",
+                    ["member"] = $"{IdentityResolver.Force(data, log, server).NodeId:x}",
                     ["next"] = "start it with its flags as before",
                 };
             output.Write(parsed.GetValue(format)!, done);
@@ -58,7 +58,7 @@ internal static class ForceNewClusterCommand
             throw new SettingsException("An application's new cluster needs a new name, so that the old members cannot join it; give --cluster-id.");
         if (server is not null && cluster is not null)
             throw new SettingsException("A server generates its new cluster ID; remove --cluster-id.");
-        if (server is not null && EtcdLeftovers.AreNew(data, null))
+        if (server is not null && EtcdFilesCheck.AreNew(data, null))
             throw new IOException($"The files of etcd in {data} are newer than its store; start raftkv serve --force-new-cluster on it.");
     }
 

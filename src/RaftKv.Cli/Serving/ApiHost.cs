@@ -32,10 +32,10 @@ internal static class ApiHost
         builder.Services.AddEtcdApi(api =>
         {
             settings.Api(api, founders);
-            api.ConnectionsMax = Descriptors.ForClients();
+            api.ConnectionsMax = FileDescriptorBudget.ForClients();
         });
         builder.Services.Configure<HostOptions>(static host => host.ShutdownTimeout = StopPatience);
-        builder.Services.AddSingleton<IHostLifetime, QuietLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, NoOpLifetime>();
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
             // This saves one system call per read, at the cost of a buffer for each idle connection.

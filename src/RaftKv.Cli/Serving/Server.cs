@@ -34,7 +34,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             EtcdTls? clientTls = settings.Tls.ForClients();
             ClientPorts ports = new(settings, clientTls);
             await new DirectoryTakeover(settings, certificates, log).RunAsync().ConfigureAwait(false);
-            MemberIdentity identity = await ClusterEntrance.EnterAsync(settings, certificates).ConfigureAwait(false);
+            MemberIdentity identity = await IdentityResolver.EnterAsync(settings, certificates).ConfigureAwait(false);
             IReadOnlyList<EtcdMember> founders = settings.Founders(identity);
             foreach (EtcdMember founder in founders.Where(founder => identity.FounderUrls is not null || founder.Id > long.MaxValue))
                 log.Numbers.Learn(founder.Id);

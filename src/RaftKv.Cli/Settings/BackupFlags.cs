@@ -37,7 +37,7 @@ internal static class BackupFlags
 
     /// <exception cref="SettingsException">The text is not a valid time.</exception>
     public static DateTimeOffset? Time(string flag, string? text) =>
-        text is null ? null : Moments.Parse(text) ?? throw new SettingsException($"{flag} is \"{text}\", but must be {Moments.Wanted}");
+        text is null ? null : TimestampText.Parse(text) ?? throw new SettingsException($"{flag} is \"{text}\", but must be {TimestampText.Wanted}");
 
     private static TimeSpan Interval(FlagValues values, string name) => values.File is not null && values.Duration(name).TotalMilliseconds < 10
         ? throw new SettingsException($"{values.File}: {name} is {values.Text(name)}, which is less than 10 ms. As in etcd, a number in a "

@@ -41,7 +41,7 @@ internal sealed class ServerSettings
 
     /// <summary>The cluster to bootstrap or join. Use it only at a member's first start, because these flags may be stale later.</summary>
     /// <exception cref="SettingsException">The flags do not describe a valid cluster.</exception>
-    public FoundingMembers Cluster => field ??= FoundingMembers.Read(_values);
+    public InitialClusterFlags Cluster => field ??= InitialClusterFlags.Read(_values);
 
     public string Name => _values.Text("name");
 

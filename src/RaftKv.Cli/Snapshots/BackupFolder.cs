@@ -32,7 +32,7 @@ internal sealed class BackupFolder
     public static void Examine(string folder, string format, ToolOutput output, CancellationToken cancellationToken)
     {
         BackupReport report = BackupReport.Examine(
-            BackupSource.Reader(BackupPlace.TargetOf(folder, null), output, cancellationToken),
+            BackupSource.Reader(BackupReader.TargetOf(folder, null), output, cancellationToken),
             (done, total) => output.Progress("checking", done, total));
         JsonObject found = new()
         {
@@ -77,7 +77,7 @@ internal sealed class BackupFolder
     public static long MakeServer(string directory, EtcdMemberInfo self, EtcdMemberInfo[] members, Func<KeyValueStoreOptions, long> restore)
     {
         MemberIdentity identity = new(
-            ClusterEntrance.FirstStoreName,
+            IdentityResolver.FirstStoreName,
             EtcdIds.Node(self.Id).Value,
             false,
             members.ToDictionary(member => EtcdIds.Node(member.Id).Value, member => MemberEndPoint.Format(UrlList.ToReach(member.PeerUrls[0]))))

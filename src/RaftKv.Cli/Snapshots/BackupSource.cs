@@ -43,7 +43,7 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
     /// <summary>Reports the progress and the retries of a restore on the error stream.</summary>
     public static RestoreReporter Reporter(ToolOutput output) => new(TimeProvider.System, step => output.Note($"The restore {step}."), output.Note);
 
-    public static BackupPlace Reader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
+    public static BackupReader Reader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
         new(target, TimeProvider.System, Reporter(output), cancellationToken);
 
     public void Dispose() => download?.Delete(recursive: true);

@@ -38,7 +38,7 @@ internal sealed record BucketFile(IBackupTarget Folder, string Name)
     }
 
     /// <exception cref="IOException">There is no such file, or it cannot be read.</exception>
-    public void Download(BackupPlace folder, string path)
+    public void Download(BackupReader folder, string path)
     {
         try
         {

@@ -116,7 +116,7 @@ internal sealed class RestoreCommand(ToolOutput output)
     {
         EtcdMemberInfo[] members =
         [
-            .. FoundingMembers.Parse(parsed.GetValue(_cluster)!).Select(member => new EtcdMemberInfo
+            .. InitialClusterFlags.Parse(parsed.GetValue(_cluster)!).Select(member => new EtcdMemberInfo
             {
                 Id = EtcdIds.Member(member.Value, parsed.GetValue(_token)!),
                 Name = member.Key,

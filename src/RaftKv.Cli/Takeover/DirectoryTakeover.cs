@@ -68,7 +68,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
                 $"{Store} holds a member's data, but {MemberIdentityFile.Name} is missing; "
                 + $"restore that file, or remove the folder to take over etcd's data in {_etcd} again.");
         }
-        if (EtcdLeftovers.Recognize(_data, settings.LogDirectory) is not { } origin)
+        if (EtcdFilesCheck.Recognize(_data, settings.LogDirectory) is not { } origin)
             return false;
         if (origin != EtcdOrigin.Read(Store))
             origin.Write(Store);
@@ -109,7 +109,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         try
         {
             RemoveStaged();
-            StateMark state = StateMark.Of(StoreBuilder.Build(
+            StateSummary state = StateSummary.Of(StoreBuilder.Build(
                 source, _staged, settings.Peers.Listen[0], settings.LeaseTimeMin,
                 count => log.Info("taking over versions of keys", ("count", count))));
             EtcdOrigin origin = EtcdOrigin.Of(_data, EtcdOrigin.BackupOf(source), state);

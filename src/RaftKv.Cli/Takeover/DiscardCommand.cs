@@ -37,7 +37,7 @@ internal static class DiscardCommand
                 throw new IOException($"{etcd} holds no files of etcd; there is nothing to remove.");
             if (MemberIdentityFile.Read(directory) is not { } identity || !DataLayout.IsStore(DataLayout.Store(directory)))
                 throw new IOException($"{etcd} was not taken over yet, so it holds the only copy; start raftkv serve on {directory} first.");
-            if (!parsed.GetValue(force) && EtcdLeftovers.AreNew(directory, log))
+            if (!parsed.GetValue(force) && EtcdFilesCheck.AreNew(directory, log))
             {
                 throw new IOException(
                     $"The files of etcd in {etcd} have changed since they were taken over; start raftkv serve on {directory} first, or add --force.");

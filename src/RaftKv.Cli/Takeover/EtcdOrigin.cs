@@ -13,12 +13,12 @@ namespace RaftKv.Cli.Takeover;
 /// <param name="DatabaseHash">The database's SHA-256, which survives copying. Every start of etcd changes it.</param>
 /// <param name="Backup">The result of <see cref="BackupOf"/> for restored files that etcd has not run on, otherwise null.</param>
 /// <param name="State">The store's state right after the takeover, or null if it is unknown.</param>
-internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, string DatabaseHash, string? Backup, StateMark? State)
+internal sealed record EtcdOrigin(long DatabaseBytes, DateTime DatabaseTime, string DatabaseHash, string? Backup, StateSummary? State)
 {
     private const string FileName = "etcd-origin.json";
 
     /// <summary>Describes the files as they are now.</summary>
-    public static EtcdOrigin Of(string dataDirectory, string? backup, StateMark? state)
+    public static EtcdOrigin Of(string dataDirectory, string? backup, StateSummary? state)
     {
         FileInfo database = new(DataLayout.EtcdDatabase(dataDirectory));
         return new EtcdOrigin(database.Length, database.LastWriteTimeUtc, Hash(database), backup, state);

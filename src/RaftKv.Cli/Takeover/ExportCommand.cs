@@ -53,7 +53,7 @@ internal static class ExportCommand
                 + "snapshot restore.");
         MemberIdentity identity = MemberIdentityFile.Read(directory)
             ?? throw new IOException($"{directory} holds no member: there is no {MemberIdentityFile.Name} in it.");
-        if (EtcdLeftovers.AreNew(directory, null))
+        if (EtcdFilesCheck.AreNew(directory, null))
             throw new IOException($"The files of etcd in {directory} have changed since they were taken over; start raftkv serve on it first.");
         await using KeyValueStore store = await StoppedMember.OpenAsync(directory, log, identity, cancellationToken).ConfigureAwait(false);
         return await EtcdExport.WriteAsync(store, folder, progress, cancellationToken).ConfigureAwait(false);

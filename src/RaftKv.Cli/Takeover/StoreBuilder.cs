@@ -22,7 +22,7 @@ internal static class StoreBuilder
                 source.Database.Path, $"belongs to member {source.Log.NodeId:x}, which was removed from its cluster; start with an empty directory.");
         }
         MemberIdentity identity = new(
-            ClusterEntrance.FirstStoreName,
+            IdentityResolver.FirstStoreName,
             EtcdIds.Node(source.Log.NodeId).Value,
             false,
             source.Members.Members.ToDictionary(

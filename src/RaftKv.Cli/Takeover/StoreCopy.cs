@@ -19,9 +19,9 @@ internal sealed class StoreCopy : IAsyncDisposable
     private readonly string _folder;
     private readonly KeyValueStore _store;
 
-    private StoreCopy(string folder, KeyValueStore store, StateMark state) => (_folder, _store, State) = (folder, store, state);
+    private StoreCopy(string folder, KeyValueStore store, StateSummary state) => (_folder, _store, State) = (folder, store, state);
 
-    public StateMark State { get; }
+    public StateSummary State { get; }
 
     /// <summary>Copies a store and its log into a folder, and opens the copy. Leftovers of an interrupted call are removed first.</summary>
     public static async Task<StoreCopy> OpenAsync(string original, string? logDirectory, string folder)
@@ -43,7 +43,7 @@ internal sealed class StoreCopy : IAsyncDisposable
                 RequestTimeout = TimeSpan.FromMinutes(10),
             }).ConfigureAwait(false);
             using StoreImage image = await store.OpenImageAsync().ConfigureAwait(false);
-            return new StoreCopy(folder, store, StateMark.Of(EtcdSummary.Of(image)));
+            return new StoreCopy(folder, store, StateSummary.Of(EtcdSummary.Of(image)));
         }
         catch
         {

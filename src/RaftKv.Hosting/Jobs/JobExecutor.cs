@@ -36,7 +36,7 @@ internal sealed class JobExecutor(
     /// <param name="started">The stored state, with the due time as pending.</param>
     /// <param name="revision">The revision at which that state was stored.</param>
     /// <param name="registration">This replica's registration.</param>
-    public async Task RunAsync(JobState started, long revision, Place registration)
+    public async Task RunAsync(JobState started, long revision, WaitEntry registration)
     {
         JobRun run = new(started.Pending!.Value, revision);
         CancellationToken lost = registration.Lease.Lost;
@@ -79,11 +79,11 @@ internal sealed class JobExecutor(
         };
     }
 
-    private async Task<bool> IsCurrentAsync(long revision, Place registration) =>
+    private async Task<bool> IsCurrentAsync(long revision, WaitEntry registration) =>
         (await store.GetAsync(job.StateKey, cancellationToken: registration.Lease.Ended).ConfigureAwait(false))?.ModRevision == revision;
 
     // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
-    private async Task<bool> CommitAsync(JobState outcome, long revision, Transaction writes, Place registration)
+    private async Task<bool> CommitAsync(JobState outcome, long revision, Transaction writes, WaitEntry registration)
     {
         Transaction commit = Transaction.When([Compare.ModRevision(job.StateKey).Equal(revision), .. writes.Compares])
             .Then([Operation.Put(job.StateKey, outcome.Write(), null), .. writes.Success]);
@@ -93,9 +93,9 @@ internal sealed class JobExecutor(
             {
                 return await store.TryCommitAsync(commit, CancellationToken.None).ConfigureAwait(false) is null or { Succeeded: true };
             }
-            catch (RaftKvException failure) when (Outages.IsPassing(store, failure) && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailures.IsPassing(store, failure) && attempt < CommitAttemptsMax)
             {
-                await Task.Delay(CommitRetryInterval, Surroundings.TimeOf(store), CancellationToken.None).WaitAsync(registration.Lease.Ended)
+                await Task.Delay(CommitRetryInterval, StoreEnvironment.TimeOf(store), CancellationToken.None).WaitAsync(registration.Lease.Ended)
                     .ConfigureAwait(false);
             }
         }

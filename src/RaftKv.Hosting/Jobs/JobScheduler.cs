@@ -22,7 +22,7 @@ internal sealed class JobScheduler(
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    private readonly TimeProvider _timers = Surroundings.TimeOf(store);
+    private readonly TimeProvider _timers = StoreEnvironment.TimeOf(store);
     private readonly JobExecutor _executor = new(store, job, work, clock, logger);
     private volatile JobState? _state;
     private volatile string? _problem;
@@ -69,7 +69,7 @@ internal sealed class JobScheduler(
 
     private void Report(Exception failure)
     {
-        bool isOutage = Outages.IsPassing(store, failure);
+        bool isOutage = TransientFailures.IsPassing(store, failure);
         if (isOutage && _problem is null)
             JobLog.Unavailable(logger, job.Name, failure.Message);
         else if (!isOutage && _problem != failure.Message)
@@ -79,7 +79,7 @@ internal sealed class JobScheduler(
 
     private async Task RegisterAndServeAsync(CancellationToken stopping)
     {
-        Place registration = await store.Services.EnterAsync(job.Replicas, Encode(clock.GetUtcNow()), stopping).ConfigureAwait(false);
+        WaitEntry registration = await store.Services.EnterAsync(job.Replicas, Encode(clock.GetUtcNow()), stopping).ConfigureAwait(false);
         try
         {
             registration.Monitor();
@@ -101,7 +101,7 @@ internal sealed class JobScheduler(
     }
 
     // Reads the job's keys, and then acts once or waits. Returns false to register again, behind the other replicas.
-    private async Task<bool> StepAsync(Place registration, JobPlanner planner)
+    private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner)
     {
         CancellationToken ended = registration.Lease.Ended;
         RangeResult found = await store.RangeAsync(job.Keys, cancellationToken: ended).ConfigureAwait(false);
@@ -140,7 +140,7 @@ internal sealed class JobScheduler(
         ? TimeSpan.FromTicks(Math.Max(0, Math.Min((now - time).Ticks, clock.GetElapsedTime(timestamp).Ticks)))
         : TimeSpan.Zero;
 
-    private async Task ApplyAsync(Place registration, long revision, JobState? state, JobState next)
+    private async Task ApplyAsync(WaitEntry registration, long revision, JobState? state, JobState next)
     {
         Transaction change = Transaction.When(registration.Guard, Compare.ModRevision(job.StateKey).Equal(revision))
             .Then(Operation.Put(job.StateKey, next.Write(), null));
@@ -162,7 +162,7 @@ internal sealed class JobScheduler(
     private async Task WaitAsync(JobState? state, DateTimeOffset since, long revision, JobPlanner planner, CancellationToken ended)
     {
         using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(ended);
-        Task changed = Changes.NextAsync(store, job.Keys, revision, onlyDeletes: false, done.Token).AsTask();
+        Task changed = ChangeWait.NextAsync(store, job.Keys, revision, onlyDeletes: false, done.Token).AsTask();
         Task woken = Task.WhenAny(
             changed, _executor.Backoff ?? changed, planner.WaitsForPeers ? Task.Delay(RetryInterval, _timers, CancellationToken.None) : changed);
         try

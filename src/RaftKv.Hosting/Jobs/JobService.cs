@@ -9,7 +9,7 @@ internal sealed class JobService(JobScheduler scheduler) : BackgroundService
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
-        await Resignation.WaitAsync(this).ConfigureAwait(false);
+        await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) => scheduler.RunAsync(stoppingToken);

@@ -16,7 +16,7 @@ internal sealed class QueueService(Func<CancellationToken, CancellationToken, Ta
         // This returns when the worker has drained, or when the shutdown timeout has passed.
         await base.StopAsync(cancellationToken).ConfigureAwait(false);
         await _aborting.CancelAsync().ConfigureAwait(false);
-        await Resignation.WaitAsync(this).ConfigureAwait(false);
+        await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
     }
 
     protected override Task ExecuteAsync(CancellationToken stoppingToken) => run(stoppingToken, _aborting.Token);

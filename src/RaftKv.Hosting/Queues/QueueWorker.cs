@@ -89,7 +89,7 @@ internal sealed class QueueWorker<T>(
                     return;
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
             }
-            catch (RaftKvException failure) when (Outages.IsPassing(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
+            catch (RaftKvException failure) when (TransientFailures.IsPassing(store, failure) && item.IsHeld && attempt < CommitAttemptsMax)
             {
                 await PauseAsync().ConfigureAwait(false);
             }
@@ -106,5 +106,5 @@ internal sealed class QueueWorker<T>(
         await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
     }
 
-    private Task PauseAsync() => Task.Delay(_retryInterval, Surroundings.TimeOf(store), CancellationToken.None);
+    private Task PauseAsync() => Task.Delay(_retryInterval, StoreEnvironment.TimeOf(store), CancellationToken.None);
 }

@@ -62,7 +62,7 @@ internal sealed class SettingsFeed(
         }
     }
 
-    private bool HasEnded(Exception failed) => !Outages.IsPassing(store, failed)
+    private bool HasEnded(Exception failed) => !TransientFailures.IsPassing(store, failed)
         && failed is ObjectDisposedException or RaftKvException { Error: RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed };
 
     // Starts with a serializable read. Stale settings are acceptable at first, and are available without a quorum.

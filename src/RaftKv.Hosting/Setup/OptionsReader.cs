@@ -18,7 +18,7 @@ internal static class OptionsReader
         [typeof(int)] = (Number, static text => int.TryParse(text, CultureInfo.InvariantCulture, out int value) ? value : null),
         [typeof(long)] = (Number, static text => long.TryParse(text, CultureInfo.InvariantCulture, out long value) ? value : null),
         [typeof(TimeSpan)] = (DurationText.Wanted, static text => DurationText.Parse(text)),
-        [typeof(DateTimeOffset)] = (Moments.Wanted, static text => Moments.Parse(text)),
+        [typeof(DateTimeOffset)] = (TimestampText.Wanted, static text => TimestampText.Parse(text)),
     };
 
     private static readonly string[] Lists = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];

@@ -39,7 +39,7 @@ internal sealed class DataDirectory : IDisposable
         DataDirectory directory = Take(options.Storage ?? OsDirectory.Open(options.DataDirectory!), owns: options.Storage is null);
         try
         {
-            FoundedDirectory.RequireFinished(directory.Root);
+            SeededDirectory.RequireFinished(directory.Root);
             bool wasForced = IdentityFile.ReadNext(directory.Root) is not null;
             if (!wasForced)
                 directory.RequireOwn(options);

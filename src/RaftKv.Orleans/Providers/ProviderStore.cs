@@ -56,7 +56,7 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
                 await step().ConfigureAwait(false);
                 return;
             }
-            catch (Exception failure) when (Outages.IsPassing(Store, failure))
+            catch (Exception failure) when (TransientFailures.IsPassing(Store, failure))
             {
                 string reason = (Store as KeyValueStore)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(start) >= timeout)

@@ -70,7 +70,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
             catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
             {
                 // Orleans' periodic heartbeat meets the same failure and logs it.
-                if (!Outages.IsPassing(_store, failure))
+                if (!TransientFailures.IsPassing(_store, failure))
                     return;
             }
             await Task.Delay(PauseMax, _time, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

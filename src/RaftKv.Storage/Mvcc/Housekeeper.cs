@@ -15,7 +15,7 @@ internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinks
 
     private readonly HistorySweeper _sweeper = new(owner.Writer);
     private readonly ChangeCompactor _compactor = new(store, owner.Writer);
-    private readonly WaitingVersionMerger _merger = new(store, owner.Waiting);
+    private readonly BufferedVersionMerger _merger = new(store, owner.Waiting);
     private long _lastSlice;       // the last slice's transaction number
     private uint _pagesMin = uint.MaxValue;     // the smallest file size after a round, since the last sweep
     private int _futileRounds;

@@ -76,7 +76,7 @@ public sealed class MvccCursor
 
     private ReadOnlySpan<byte> Stored(out bool isRun)
     {
-        if (WaitingVersion.Count(_versions.Trees) == 0 || !TryCopyWaiting(out ReadOnlySpan<byte> version))
+        if (BufferedVersion.Count(_versions.Trees) == 0 || !TryCopyWaiting(out ReadOnlySpan<byte> version))
             return _cursor.Stored(out isRun);
         isRun = false;
         return version;
@@ -89,7 +89,7 @@ public sealed class MvccCursor
         _versions.Reader.Pin();
         try
         {
-            if (!WaitingVersion.TryGet(_versions.Reader, _versions.Trees, key, out version))
+            if (!BufferedVersion.TryGet(_versions.Reader, _versions.Trees, key, out version))
                 return false;
             version.CopyTo(Scratch.Reserve(ref _copied, version.Length));
             version = _copied.AsSpan(0, version.Length);

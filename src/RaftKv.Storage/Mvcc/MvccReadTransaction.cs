@@ -34,7 +34,7 @@ public sealed class MvccReadTransaction : IDisposable
     }
 
     /// <summary>The last log entry that this view includes.</summary>
-    public StorePosition Applied => new(_versions.Marks[MvccMark.AppliedTerm], _versions.Marks[MvccMark.AppliedIndex]);
+    public StorePosition Applied => new(_versions.Marks[MvccMetaField.AppliedTerm], _versions.Marks[MvccMetaField.AppliedIndex]);
 
     /// <summary>The newest revision in this view.</summary>
     public long Revision => _versions.Revision;

@@ -32,7 +32,7 @@ public sealed class MvccStore : IDisposable
     {
         _store = store;
         _options = options;
-        Waiting = new WaitingVersions(store, options);
+        Waiting = new BufferedVersions(store, options);
         Writer = new VersionWriter(store, Waiting);
         Eraser = new KeyEraser(store, Writer, Waiting);
         Blobs = new BlobWriter(store);
@@ -41,10 +41,10 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
-    public long Revision => _store.Current.Marks[MvccMark.Revision] + 1;
+    public long Revision => _store.Current.Marks[MvccMetaField.Revision] + 1;
 
     /// <summary>The oldest revision that can be read, or 0 if the store was never compacted.</summary>
-    public long CompactedRevision => _store.Current.Marks[MvccMark.CompactedRevision];
+    public long CompactedRevision => _store.Current.Marks[MvccMetaField.CompactedRevision];
 
     /// <summary>Format version of the file as of the newest batch: 2 for a new store, until it is raised.</summary>
     public int Format => MetaPage.VersionOf(_store.Current.Marks);
@@ -64,7 +64,7 @@ public sealed class MvccStore : IDisposable
 
     /// <summary>Whether compacted versions wait to be removed by <see cref="Tidy"/>.</summary>
     public bool CompactionPending
-        => _store.Current.Marks[MvccMark.SweptRevision] < _store.Current.Marks[MvccMark.CompactedRevision];
+        => _store.Current.Marks[MvccMetaField.SweptRevision] < _store.Current.Marks[MvccMetaField.CompactedRevision];
 
     /// <summary>
     /// The first damaged page that any read, write, check or compaction has found since the store was opened; null if none has. The undamaged parts
@@ -83,7 +83,7 @@ public sealed class MvccStore : IDisposable
 
     internal VersionWriter Writer { get; }
 
-    internal WaitingVersions Waiting { get; }
+    internal BufferedVersions Waiting { get; }
 
     internal KeyEraser Eraser { get; }
 
@@ -131,7 +131,7 @@ public sealed class MvccStore : IDisposable
         {
             reader.Pin();
             bool isRun = false;
-            bool exists = WaitingVersion.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
+            bool exists = BufferedVersion.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
                 || TreeReader.TryGet(reader, state.Trees[MvccTree.Keys].Root, key, out value, out isRun);
             found = exists ? KeyValueEntry.Copy(_store.File, key, VersionRecord.Parse(value, isRun)) : default;
             return exists;
@@ -223,5 +223,5 @@ public sealed class MvccStore : IDisposable
             throw new ArgumentException($"A value has at most {ValueBytesMax} bytes, this one has {value.Length}.", nameof(value));
     }
 
-    private static StorePosition PositionOf(long[] marks) => new(marks[MvccMark.AppliedTerm], marks[MvccMark.AppliedIndex]);
+    private static StorePosition PositionOf(long[] marks) => new(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]);
 }

@@ -117,7 +117,7 @@ public sealed class MvccWriteTransaction : IDisposable
             _owner.Writer.Put(_transaction, version.Key, version.Value, version.Lease, version.Revision, version.Order,
                 new VersionOrigin(version.CreateRevision, version.Version - 1));
         }
-        _transaction.Marks[MvccMark.Revision] = version.Revision - 1;
+        _transaction.Marks[MvccMetaField.Revision] = version.Revision - 1;
         _loadedOrder = version.Order;
         BeginCommand();
     }
@@ -255,7 +255,7 @@ public sealed class MvccWriteTransaction : IDisposable
             return RevisionStatus.Compacted;
         if (revision > Revision)
             return RevisionStatus.Future;
-        _transaction.Marks[MvccMark.CompactedRevision] = revision;
+        _transaction.Marks[MvccMetaField.CompactedRevision] = revision;
         return RevisionStatus.Ok;
     }
 
@@ -268,7 +268,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
-        _transaction.Marks[MvccMark.Revision] = checked(_transaction.Marks[MvccMark.Revision] + count);
+        _transaction.Marks[MvccMetaField.Revision] = checked(_transaction.Marks[MvccMetaField.Revision] + count);
         BeginCommand();
     }
 
@@ -294,8 +294,8 @@ public sealed class MvccWriteTransaction : IDisposable
         long[] marks = _transaction.Marks;
         marks[MetaPage.VersionMark] = format;
         // The sweep marks have a different meaning in the new format, so restart the sweep.
-        marks[MvccMark.SweepTop] = marks[MvccMark.SweptRevision];
-        marks[MvccMark.SweepSeen] = marks[MvccMark.SweepSeenOrder] = 0;
+        marks[MvccMetaField.SweepTop] = marks[MvccMetaField.SweptRevision];
+        marks[MvccMetaField.SweepSeen] = marks[MvccMetaField.SweepSeenOrder] = 0;
     }
 
     /// <summary>Makes the batch visible to new readers. The batch becomes durable with the next checkpoint.</summary>
@@ -306,8 +306,8 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         ApplyPuts();
-        _transaction.Marks[MvccMark.AppliedTerm] = applied.Term;
-        _transaction.Marks[MvccMark.AppliedIndex] = applied.Index;
+        _transaction.Marks[MvccMetaField.AppliedTerm] = applied.Term;
+        _transaction.Marks[MvccMetaField.AppliedIndex] = applied.Index;
         _store.Commit(_transaction);
         _ended = true;
     }
@@ -331,7 +331,7 @@ public sealed class MvccWriteTransaction : IDisposable
     private long TakeRevision(out int order)
     {
         order = _order++;
-        _transaction.Marks[MvccMark.Revision] = _commandRevision - 1;
+        _transaction.Marks[MvccMetaField.Revision] = _commandRevision - 1;
         return _commandRevision;
     }
 

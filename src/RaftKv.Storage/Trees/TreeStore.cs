@@ -36,7 +36,7 @@ internal sealed class TreeStore : IDisposable
     public MetaPage Durable => _checkpointer.Durable;
 
     /// <inheritdoc cref="Checkpointer.SinceDurable"/>
-    public ReplayWork SinceDurable => _checkpointer.SinceDurable;
+    public ReplayCost SinceDurable => _checkpointer.SinceDurable;
 
     public TreeWriter Writer { get; }
 

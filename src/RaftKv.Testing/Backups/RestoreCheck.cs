@@ -80,7 +80,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 
     public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, new InstantScheduler(site.Now, random), null, default);
 
-    public BackupReport Examine() => BackupReport.Examine(new BackupPlace(Target, new InstantScheduler(site.Now, random), null, default), null);
+    public BackupReport Examine() => BackupReport.Examine(new BackupReader(Target, new InstantScheduler(site.Now, random), null, default), null);
 
     /// <summary>Compares a restored store with the state that the cluster had.</summary>
     public void Compare(RestorePoint point, MvccStore restored)

@@ -76,7 +76,7 @@ internal sealed class RestoredCluster : IDisposable
     /// <summary>Restores as <see cref="KeyValueStoreOptions.Restore"/> does, with a power failure in the middle.</summary>
     public void RestoreBySetting(RestoreOptions restore, SplittableRandom random)
     {
-        Task Begin() => new FoundingRestore(Node.Requests!, Machine, new KeyValueStoreOptions
+        Task Begin() => new BootstrapRestore(Node.Requests!, Machine, new KeyValueStoreOptions
         {
             Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Site.Clock(Node),
         }, default).CompleteAsync();

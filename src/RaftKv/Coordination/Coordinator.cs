@@ -11,7 +11,7 @@ internal sealed class Coordinator
 
     public Coordinator(IKeyValueStore store, TimeProvider time)
     {
-        LeasePool leases = new(store, time, Surroundings.GivenLeaseTimeOf(store));
+        LeasePool leases = new(store, time, StoreEnvironment.GivenLeaseTimeOf(store));
         _leases = leases;
         LocalWaiters localWaiters = new();
         Admission admission = new(store);
@@ -48,7 +48,7 @@ internal sealed class Coordinator
     public static Coordinator Of(IKeyValueStore store)
     {
         ArgumentNullException.ThrowIfNull(store);
-        Coordinator coordinator = All.GetValue(store, static added => new Coordinator(added, Surroundings.TimeOf(added)));
+        Coordinator coordinator = All.GetValue(store, static added => new Coordinator(added, StoreEnvironment.TimeOf(added)));
         if (store is KeyValueStore { HeldLeases: null } member)
             member.HeldLeases = coordinator._leases.ListHeld;
         return coordinator;

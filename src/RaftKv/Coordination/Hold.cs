@@ -10,9 +10,9 @@ namespace RaftKv.Coordination;
 /// </remarks>
 public abstract class Hold : IAsyncDisposable
 {
-    private readonly Place _place;
+    private readonly WaitEntry _place;
 
-    private protected Hold(Place place)
+    private protected Hold(WaitEntry place)
     {
         _place = place;
         place.Monitor();
@@ -39,7 +39,7 @@ public abstract class Hold : IAsyncDisposable
     /// <summary>A transaction condition that fails once another caller can acquire the hold. Use it only with the same store.</summary>
     public Compare Guard => _place.Guard;
 
-    internal Place Place => _place;
+    internal WaitEntry WaitEntry => _place;
 
     /// <summary>Runs a transaction on the same store, provided that the hold is still valid. The check and the transaction are atomic.</summary>
     /// <param name="transaction">The transaction. It may have its own conditions.</param>

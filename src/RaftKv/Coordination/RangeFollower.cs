@@ -110,7 +110,7 @@ internal sealed class RangeFollower<TCopy>(
                 // The watch was interrupted for so long that its revision was compacted.
                 isCutOff = true;
             }
-            catch (RaftKvException failed) when (PassingErrors.Contains(failed.Error) && !_stopping.IsCancellationRequested)
+            catch (RaftKvException failed) when (TransientErrors.Contains(failed.Error) && !_stopping.IsCancellationRequested)
             {
                 await Task.Delay(Pause, time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

@@ -22,7 +22,7 @@ public static class ViewExtensions
             KeyRange.Prefix(prefix),
             (before, changes, revision) =>
                 PrefixSnapshot<T>.Apply(before, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
-            Surroundings.TimeOf(store),
+            StoreEnvironment.TimeOf(store),
             nameof(PrefixView<>));
         await follower.StartAsync(cancellationToken).ConfigureAwait(false);
         return new PrefixView<T>(follower);

@@ -94,7 +94,7 @@ public sealed class ReplicatedObject<TState> : IDisposable
             {
                 found = await QueryAsync(Read, serializable: true, cancellationToken).ConfigureAwait(false);
             }
-            catch (RaftKvException failure) when (PassingErrors.Contains(failure.Error))
+            catch (RaftKvException failure) when (TransientErrors.Contains(failure.Error))
             {
                 // Transient failure. Loading the state later signals a change, which runs the query again.
             }

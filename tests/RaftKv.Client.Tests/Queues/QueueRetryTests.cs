@@ -24,7 +24,7 @@ public sealed class QueueRetryTests(Homes homes)
         await last.AbandonAsync(Homes.LeaseTime, "second\nline");
         await store.Queues.EnqueueAsync("letters", "crashed"u8.ToArray());
         for (int attempt = 1; attempt <= 2; attempt++)
-            await store.Leases.RevokeAsync((await store.Queues.TakeAsync("letters", Twice))!.Place.Lease.Id);
+            await store.Leases.RevokeAsync((await store.Queues.TakeAsync("letters", Twice))!.WaitEntry.Lease.Id);
 
         Assert.Null(await store.Queues.TakeAsync("letters", Twice));
         List<DeadLetter> dead = await store.Queues.ListDeadLettersAsync("letters").ToListAsync();

@@ -16,7 +16,7 @@ internal sealed class DamagedReader : IDisposable
     public DamagedReader(byte[] file, long index)
     {
         MetaPage meta = new[] { 0, MetaPage.SlotBytes }.Select(offset => MetaPage.TryRead(file.AsSpan(offset), "store.db", offset))
-            .Single(meta => meta?.Marks[MvccMark.AppliedIndex] == index)!;
+            .Single(meta => meta?.Marks[MvccMetaField.AppliedIndex] == index)!;
         var alone = new MetaPage
         {
             PageSizeBytes = meta.PageSizeBytes,

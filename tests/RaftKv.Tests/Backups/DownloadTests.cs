@@ -49,7 +49,7 @@ public sealed class DownloadTests
 
         Assert.Equal(names[0], Place(target).ReadAll(names).First().Name);
 
-        Assert.Equal(BackupPlace.FilesAheadMax, positions.Count);
+        Assert.Equal(BackupReader.FilesAheadMax, positions.Count);
         Assert.All(positions.Values, static position => Assert.InRange(position, 1, Download.AheadBytesMax - 1));
     }
 
@@ -108,7 +108,7 @@ public sealed class DownloadTests
         int calls = 0;
         UnreliableTarget target = new(tokens) { BeforeRead = (_, position) => Hang(position > 0 ? "read" : "first read") };
         tokens.BeforeRequest = Hang;
-        BackupPlace place = TimedPlace(target);
+        BackupReader place = TimedPlace(target);
 
         Assert.Equal([name.ToString()], place.List());
         Assert.Equal(content, place.Read(name).SelectMany(static piece => piece.ToArray()));
@@ -214,9 +214,9 @@ public sealed class DownloadTests
         return name;
     }
 
-    private BackupPlace Place(IBackupTarget target) => new(target, _time, new RestoreReporter(_time, _reports.Add, _reports.Add), default);
+    private BackupReader Place(IBackupTarget target) => new(target, _time, new RestoreReporter(_time, _reports.Add, _reports.Add), default);
 
-    private BackupPlace TimedPlace(IBackupTarget target) => new(target, _time, _timeouts, new(_time, _reports.Add, _reports.Add), default);
+    private BackupReader TimedPlace(IBackupTarget target) => new(target, _time, _timeouts, new(_time, _reports.Add, _reports.Add), default);
 
     /// <summary>Remembers the token of the last listing or opening.</summary>
     private sealed class TokenTarget(IBackupTarget inner) : IBackupTarget

@@ -124,7 +124,7 @@ public sealed class SavingTests
         ManualTime time = new();
         TimeSpan timer = TimeSpan.FromMilliseconds(timerMilliseconds);
         long start = time.GetTimestamp();
-        BackupPace pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer), processors);
+        BackupThrottle pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer), processors);
 
         for (int step = 0; step < 1000; step++)
         {
@@ -335,7 +335,7 @@ public sealed class SavingTests
         foreach (BackupName name in own.Append(late).Append(File(1, 0, 5, 1, 0)))
             target.Files[name.ToString()] = [];
 
-        RestorePlan plan = new BackupCatalog(new BackupPlace(target, TimeProvider.System, null, default)).Choose(new RestoreOptions(), default);
+        RestorePlan plan = new BackupCatalog(new BackupReader(target, TimeProvider.System, null, default)).Choose(new RestoreOptions(), default);
 
         Assert.Equal(own, plan.History.Between(plan.Fulls.First(), plan.Last));
     }

@@ -52,14 +52,14 @@ public sealed class ForeignKeyTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         LockHandle held = await member.Store.Locks.AcquireAsync("job");
-        await member.Store.PutAsync(held.Place.Key, "record"u8.ToArray());
+        await member.Store.PutAsync(held.WaitEntry.Key, "record"u8.ToArray());
 
         if (disposes)
             await held.DisposeAsync();
         else
             Assert.Equal(ReleaseOutcome.Lost, await held.ReleaseAsync());
 
-        Assert.Equal("record", (await member.Store.GetAsync(held.Place.Key))?.ValueText);
+        Assert.Equal("record", (await member.Store.GetAsync(held.WaitEntry.Key))?.ValueText);
     }
 
     [Theory]

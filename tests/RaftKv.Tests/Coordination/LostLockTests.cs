@@ -15,7 +15,7 @@ public sealed class LostLockTests
         Interposed store = new(member.Store);
         ManualTime time = new();
         await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
-        HeldLease lease = held.Place.Lease;
+        HeldLease lease = held.WaitEntry.Lease;
 
         time.Advance(TimeSpan.FromMinutes(8.9));
         await Until.True(() => lease.SentAt == time.GetTimestamp(), "the lock was kept alive");
@@ -90,7 +90,7 @@ public sealed class LostLockTests
         Task<LockHandle> waiting = store.Locks.AcquireAsync("job").AsTask();
         await LockTests.UntilInLineAsync(store, "job", 2);
 
-        await store.DeleteAsync(KeyRange.Single(held.Place.Key));
+        await store.DeleteAsync(KeyRange.Single(held.WaitEntry.Key));
 
         await using LockHandle next = await waiting;
         await Until.True(() => held.Lost.IsCancellationRequested, "the holder is told");

@@ -71,7 +71,7 @@ public sealed class QueueTests
         await LockTests.UntilInLineAsync(store, "jobs/takers", 1);
         Assert.False(waiting.IsCompleted);
 
-        await store.Leases.RevokeAsync(dead.Place.Lease.Id);
+        await store.Leases.RevokeAsync(dead.WaitEntry.Lease.Id);
         QueueItem? next = await waiting;
 
         RaftKvException late = await Assert.ThrowsAsync<RaftKvException>(() => dead.CompleteAsync([Operation.Put("done", "twice")]).AsTask());

@@ -18,8 +18,8 @@ internal sealed class ConfigFile
     // The file's sections, each with the prefix that turns its keys into flag names.
     private static readonly Dictionary<string, string> Prefixes = new()
     {
-        [GuardedNames.ClientSection] = "",
-        [GuardedNames.PeerSection] = "peer-",
+        [MisspellingCheck.ClientSection] = "",
+        [MisspellingCheck.PeerSection] = "peer-",
         ["socket-options"] = "socket-",
         ["discovery-config"] = "discovery-",
         ["discovery-client"] = "discovery-",
@@ -142,7 +142,7 @@ internal sealed class ConfigFile
         return settings;
     }
 
-    private static bool IsSecurity(string? section) => section is GuardedNames.ClientSection or GuardedNames.PeerSection;
+    private static bool IsSecurity(string? section) => section is MisspellingCheck.ClientSection or MisspellingCheck.PeerSection;
 
     private void Set(string? section, Dictionary<string, object> settings)
     {
@@ -150,7 +150,7 @@ internal sealed class ConfigFile
         foreach ((string key, object value) in settings)
         {
             // Old etcd sample files repeat the prefix inside the peer section, as in peer-client-cert-auth.
-            string full = section == GuardedNames.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
+            string full = section == MisspellingCheck.PeerSection && key.StartsWith(prefix, StringComparison.Ordinal) ? key : prefix + key;
             string name = Renamed.GetValueOrDefault(full, full);
             if (value is Scalar nothing && IsNull(nothing))
             {
@@ -164,7 +164,7 @@ internal sealed class ConfigFile
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {
                 // etcd ignored keys with a repeated prefix, so such a key must not override the one without it.
-                if (section != GuardedNames.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
+                if (section != MisspellingCheck.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
                     Set(flag, name, value);
             }
             else if (IsSecurity(section) && value is not Scalar { Value: "" })

@@ -19,12 +19,12 @@ internal static class SettingsReader
         {
             ReadEnvironment(environment, values);
             PassOverMisprefixed(environment, values);
-            GuardedNames.RequireNoneSkipped(values);
+            MisspellingCheck.RequireNoneSkipped(values);
             return values;
         }
         FlagValues filed = ConfigFile.Read(file);
         PassOverMisprefixed(environment, filed);
-        GuardedNames.RequireNoneSkipped(filed);
+        MisspellingCheck.RequireNoneSkipped(filed);
         foreach (string name in FlagTable.All.Keys.Where(name => name != "config-file"))
         {
             if (name == FlagTable.All[name].Name && values.IsSet(name))

@@ -28,8 +28,8 @@ public sealed class StoreBackup : IDisposable
         _meta = meta;
         meta.Write(_head.AsSpan((int)(meta.Sequence % 2) * MetaPage.SlotBytes));
         Length = Math.Max(store.File.OffsetOf(meta.PageCount), PageFile.MetaAreaBytes);
-        Position = new StorePosition(meta.Marks[MvccMark.AppliedTerm], meta.Marks[MvccMark.AppliedIndex]);
-        Revision = meta.Marks[MvccMark.Revision] + 1;
+        Position = new StorePosition(meta.Marks[MvccMetaField.AppliedTerm], meta.Marks[MvccMetaField.AppliedIndex]);
+        Revision = meta.Marks[MvccMetaField.Revision] + 1;
     }
 
     /// <summary>The size of the copy, in bytes.</summary>

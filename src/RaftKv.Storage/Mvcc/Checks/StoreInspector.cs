@@ -18,9 +18,9 @@ public static class StoreInspector
         using TreeStore store = Open(directory);
         MetaPage meta = store.Durable;
         long[] marks = meta.Marks;
-        return new StoreInspection(meta.PageSizeBytes, meta.Sequence, marks[MvccMark.Revision] + 1, marks[MvccMark.CompactedRevision],
-            new StorePosition(marks[MvccMark.AppliedTerm], marks[MvccMark.AppliedIndex]), meta.Trees[MvccTree.Keys].Count,
-            meta.Trees[MvccTree.History].Count + marks[MvccMark.Carried],
+        return new StoreInspection(meta.PageSizeBytes, meta.Sequence, marks[MvccMetaField.Revision] + 1, marks[MvccMetaField.CompactedRevision],
+            new StorePosition(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]), meta.Trees[MvccTree.Keys].Count,
+            meta.Trees[MvccTree.History].Count + marks[MvccMetaField.Carried],
             store.File.OffsetOf(meta.PageCount), store.File.OffsetOf(store.FreeList.FreeCount));
     }
 

@@ -12,9 +12,9 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
 
     public long[] Marks => marks;
 
-    public long Revision => marks[MvccMark.Revision] + 1;
+    public long Revision => marks[MvccMetaField.Revision] + 1;
 
-    public long CompactedRevision => marks[MvccMark.CompactedRevision];
+    public long CompactedRevision => marks[MvccMetaField.CompactedRevision];
 
     /// <summary>Format of the store, see <see cref="StoreFormat"/>.</summary>
     public int Format => MetaPage.VersionOf(marks);
@@ -26,7 +26,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     public bool TryGetNewest(ReadOnlySpan<byte> key, out VersionRecord record)
     {
         bool isRun = false;
-        bool found = WaitingVersion.TryGet(reader, trees, key, out ReadOnlySpan<byte> value)
+        bool found = BufferedVersion.TryGet(reader, trees, key, out ReadOnlySpan<byte> value)
             || TreeReader.TryGet(reader, trees[MvccTree.Keys].Root, key, out value, out isRun);
         record = found ? VersionRecord.Parse(value, isRun) : default;
         return found;

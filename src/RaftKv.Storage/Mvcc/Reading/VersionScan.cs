@@ -14,7 +14,7 @@ internal sealed class VersionScan
     private readonly KeyInterval _interval;
     private readonly long _revision;
     private readonly TreeCursor _keys;
-    private readonly WaitingCursor? _waiting;
+    private readonly BufferedKeyCursor? _waiting;
     private readonly TreeCursor? _history;
     private readonly VersionFinder? _finder;
     private byte[] _candidate = new byte[64];
@@ -33,8 +33,8 @@ internal sealed class VersionScan
         _interval = interval;
         _revision = revision;
         _keys = new TreeCursor(_reader, versions.Trees[MvccTree.Keys].Root);
-        if (WaitingVersion.Count(versions.Trees) > 0)
-            _waiting = new WaitingCursor(versions);
+        if (BufferedVersion.Count(versions.Trees) > 0)
+            _waiting = new BufferedKeyCursor(versions);
         if (revision >= versions.Revision)
             return;
         _history = new TreeCursor(_reader, versions.Trees[MvccTree.History].Root);

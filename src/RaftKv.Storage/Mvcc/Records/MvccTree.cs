@@ -21,8 +21,8 @@ internal static class MvccTree
     /// <summary>User key to the generation that contains its waiting version, for recently written keys.</summary>
     public const int WaitingKeys = 5;
 
-    /// <summary>(Generation, user key) to a version as in keys; see <see cref="Mvcc.WaitingVersions"/>.</summary>
-    public const int WaitingVersions = 6;
+    /// <summary>(Generation, user key) to a version as in keys; see <see cref="Mvcc.BufferedVersions"/>.</summary>
+    public const int BufferedVersions = 6;
 
     /// <summary>
     /// Older entries, moved here from <see cref="WaitingKeys"/> when that tree grew too large. An entry in that tree takes precedence.

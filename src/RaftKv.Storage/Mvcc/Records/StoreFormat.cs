@@ -9,6 +9,6 @@ internal static class StoreFormat
     /// <summary>A replaced version is stored with the change that replaced it.</summary>
     public const int Carrying = 3;
 
-    /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="WaitingVersions"/>.</summary>
+    /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="BufferedVersions"/>.</summary>
     public const int Waiting = 4;
 }

@@ -53,10 +53,10 @@ public static class StoreSalvage
         List<StoreSalvageLoss> losses = [.. unusable];
         var walk = new StoreSalvageWalk(new PageFile(file, meta.PageSizeBytes), losses);
         var marks = (long[])meta.Marks.Clone();
-        long revision = marks[MvccMark.Revision] + 1;
+        long revision = marks[MvccMetaField.Revision] + 1;
         bool keepsChanges = keepsHistory && MetaPage.VersionOf(marks) >= StoreFormat.Carrying;
         using var copy = new StoreSalvageCopy(target, TemporaryName, meta.PageSizeBytes, makesRevisions: !keepsChanges);
-        var waiting = new StoreSalvageWaiting(walk, meta);
+        var waiting = new StoreSalvageBuffered(walk, meta);
         walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.Keys], (key, value, run) =>
         {
             counter.Add();
@@ -64,7 +64,7 @@ public static class StoreSalvage
                 copy.PutKey(key, value, run);
         });
         if (losses.Count > unusable.Count)
-            StoreSalvageWaiting.Rescue(walk.File, meta, losses, copy);
+            StoreSalvageBuffered.Rescue(walk.File, meta, losses, copy);
         walk.Walk(StoreSalvagePart.History, meta.Trees[MvccTree.History], (key, value, run) =>
         {
             counter.Add();
@@ -85,14 +85,14 @@ public static class StoreSalvage
         walk.Walk(StoreSalvagePart.Blobs, meta.Trees[MvccTree.Blobs], copy.PutBlob);
         if (!keepsHistory)
         {
-            marks[MvccMark.CompactedRevision] = marks[MvccMark.SweptRevision] = revision;
-            marks[MvccMark.Carried] = 0;
+            marks[MvccMetaField.CompactedRevision] = marks[MvccMetaField.SweptRevision] = revision;
+            marks[MvccMetaField.Carried] = 0;
         }
         long keys = copy.Keys;
         CheckReport check = copy.Complete(marks);
         if (!check.IsClean)
             throw new StorageCorruptException(TemporaryName, 0, $"the new file is damaged: {check.Defects[0]}");
-        var position = new StorePosition(marks[MvccMark.AppliedTerm], marks[MvccMark.AppliedIndex]);
+        var position = new StorePosition(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]);
         return new StoreSalvageReport(position, revision, keys, keepsHistory, losses);
     }
 

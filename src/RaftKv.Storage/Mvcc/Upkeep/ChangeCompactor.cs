@@ -32,17 +32,17 @@ internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
     public void Step(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
-        long compacted = marks[MvccMark.CompactedRevision];
+        long compacted = marks[MvccMetaField.CompactedRevision];
         int left = changesMax - Cut(transaction, versions, changesMax);
         if (left > 0 && _keysLength < KeyBytesMax && Strip(transaction, versions, left))
-            marks[MvccMark.SweptRevision] = marks[MvccMark.SweepTop] = compacted;
+            marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTop] = compacted;
     }
 
     // Removes changes before the compacted revision, oldest first. Returns how many it removed.
     private int Cut(TreeTransaction transaction, VersionReader versions, int changesMax)
     {
         long compacted = versions.CompactedRevision;
-        long swept = versions.Marks[MvccMark.SweptRevision];
+        long swept = versions.Marks[MvccMetaField.SweptRevision];
         _left.Clear();
         _keysLength = 0;
         versions.Reader.Pin();
@@ -77,7 +77,7 @@ internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
         foreach (Left left in _left)
             writer.ForgetOlder(transaction, _keys.AsSpan(left.KeyAt, left.KeyLength), (left.Revision, left.Order), left.Kind, left.IsMilestone);
         writer.CutChanges(transaction, place, isOpen: !any);
-        versions.Marks[MvccMark.Carried] -= carried;
+        versions.Marks[MvccMetaField.Carried] -= carried;
         return count;
     }
 
@@ -86,12 +86,12 @@ internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
     {
         long[] marks = versions.Marks;
         long compacted = versions.CompactedRevision;
-        if (marks[MvccMark.SweepSeen] != compacted)
-            (marks[MvccMark.SweepSeen], marks[MvccMark.SweepSeenOrder]) = (compacted, 0);
+        if (marks[MvccMetaField.SweepSeen] != compacted)
+            (marks[MvccMetaField.SweepSeen], marks[MvccMetaField.SweepSeenOrder]) = (compacted, 0);
         Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
         for (int count = 0; count < changesMax; count++)
         {
-            HistoryKey.WriteSuffix(place, compacted, (int)marks[MvccMark.SweepSeenOrder]);
+            HistoryKey.WriteSuffix(place, compacted, (int)marks[MvccMetaField.SweepSeenOrder]);
             versions.Reader.Pin();
             if (!TreeReader.TryGet(versions.Reader, versions.Trees[MvccTree.Revisions].Root, place, out ReadOnlySpan<byte> value, out bool isRun))
                 return true;
@@ -101,14 +101,14 @@ internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
             ReadOnlySpan<byte> key = entry.CopyKey(store.File, ref _key);
             if (strips)
             {
-                writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMark.SweepSeenOrder]));
-                marks[MvccMark.Carried]--;
+                writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMetaField.SweepSeenOrder]));
+                marks[MvccMetaField.Carried]--;
             }
             else if (!isCarrying)
             {
                 writer.ForgetOlder(transaction, key, (compacted, 0), ChangeKind.Put, isMilestone: false);
             }
-            marks[MvccMark.SweepSeenOrder]++;
+            marks[MvccMetaField.SweepSeenOrder]++;
         }
         return false;
     }

@@ -41,13 +41,13 @@ internal sealed class HistorySweeper(VersionWriter writer)
     private void Find(VersionReader versions, int changesMax)
     {
         long[] marks = versions.Marks;
-        if (marks[MvccMark.SweepTop] <= marks[MvccMark.SweptRevision])
+        if (marks[MvccMetaField.SweepTop] <= marks[MvccMetaField.SweptRevision])
             Begin(marks);
         versions.Reader.Pin();
         var revisions = new TreeCursor(versions.Reader, versions.Trees[MvccTree.Revisions].Root);
         var history = new TreeCursor(versions.Reader, versions.Trees[MvccTree.History].Root);
         Span<byte> place = stackalloc byte[HistoryKey.SuffixBytes];
-        (long before, int last) = Before(marks[MvccMark.SweepSeen], (int)marks[MvccMark.SweepSeenOrder]);
+        (long before, int last) = Before(marks[MvccMetaField.SweepSeen], (int)marks[MvccMetaField.SweepSeenOrder]);
         HistoryKey.WriteSuffix(place, before, last);
         _room = changesMax;
         for (bool any = revisions.SeekAtMost(place); any; any = revisions.MovePrevious())
@@ -57,28 +57,28 @@ internal sealed class HistorySweeper(VersionWriter writer)
             versions.Reader.Pin();
             revisions.CopyKey(place);
             (long revision, int order) = HistoryKey.ReadSuffix(place);
-            if (revision < marks[MvccMark.SweptRevision])
+            if (revision < marks[MvccMetaField.SweptRevision])
                 break;
             if (--_room < 0 || (!_known.Contains((revision, order)) && !TryTake(revisions, history, versions, revision, order)))
                 return;
-            marks[MvccMark.SweepSeen] = revision;
-            marks[MvccMark.SweepSeenOrder] = order;
+            marks[MvccMetaField.SweepSeen] = revision;
+            marks[MvccMetaField.SweepSeenOrder] = order;
         }
-        marks[MvccMark.SweptRevision] = marks[MvccMark.SweepTop];
+        marks[MvccMetaField.SweptRevision] = marks[MvccMetaField.SweepTop];
     }
 
     private static void Begin(long[] marks)
     {
-        marks[MvccMark.SweepTop] = marks[MvccMark.CompactedRevision];
-        marks[MvccMark.SweepSeen] = marks[MvccMark.CompactedRevision] + 1;
-        marks[MvccMark.SweepSeenOrder] = 0;
+        marks[MvccMetaField.SweepTop] = marks[MvccMetaField.CompactedRevision];
+        marks[MvccMetaField.SweepSeen] = marks[MvccMetaField.CompactedRevision] + 1;
+        marks[MvccMetaField.SweepSeenOrder] = 0;
     }
 
     // Collects the versions before a change, and its tombstone if that can be removed. Returns false if they do not all fit in the slice; one version
     // always fits. The tombstone is removed last, or the deleted version would reappear.
     private bool TryTake(TreeCursor revisions, TreeCursor history, VersionReader versions, long revision, int order)
     {
-        bool spares = revision == versions.Marks[MvccMark.SweepTop];
+        bool spares = revision == versions.Marks[MvccMetaField.SweepTop];
         bool goes = !spares && RevisionEntry.Of(revisions).Kind == ChangeKind.Delete;
         (int At, int Length) key = Keep(RevisionEntry.Of(revisions).CopyKey(versions.Reader.File, ref _key));
         int first = _places.Count;

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 /// Deletes a range of keys in passes of a few thousand. A pass writes the tombstones and changes one leaf at a time. It then removes the keys as one
 /// range, which avoids copying their leaves. Only the writer uses this class.
 /// </summary>
-internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVersions waiting)
+internal sealed class KeyEraser(TreeStore store, VersionWriter writer, BufferedVersions waiting)
 {
     private const int KeysPerPass = 4096;
     private const int BytesPerPass = 1 << 20;
@@ -134,7 +134,7 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, WaitingVe
             }
             store.Writer.PutSequence(transaction, MvccTree.Revisions, entries);
         }
-        transaction.Marks[MvccMark.Carried] += entries.Length;
+        transaction.Marks[MvccMetaField.Carried] += entries.Length;
     }
 
     private static unsafe NodeEntry Entry(byte* key, int keyLength, int length, bool isRun)

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Mvcc;
 /// in the revisions tree, or in the history tree. Tombstones are in the history tree. Each live key with a lease has an entry in the leases tree. In
 /// format 2, changes carry no versions, and every retained version has an entry in the revisions tree.
 /// </remarks>
-internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
+internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
 {
     // Uninitialized, because these buffers are always written before they are read.
     private readonly byte[] _record = GC.AllocateUninitializedArray<byte>(TreeLimits.CellBytesMax(store.PageSizeBytes));
@@ -86,7 +86,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         if (Carries(transaction) && !_replaced.IsInHistory(put) && CanCarry(key, replaced.Length))
         {
             _changes.Add(transaction, (ChangeKind.Put, isMilestone), key, place, replaced, _replaced.IsRun(put));
-            transaction.Marks[MvccMark.Carried] += replaced.IsEmpty ? 0 : 1;
+            transaction.Marks[MvccMetaField.Carried] += replaced.IsEmpty ? 0 : 1;
         }
         else
         {
@@ -136,7 +136,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
     // Finds a key's newest version. Returns true if the new version should wait outside the leaf. Otherwise it makes the leaf writable for the put.
     private bool Find(TreeTransaction transaction, ReadOnlySpan<byte> key, bool mayWait, out bool exists, out VersionRecord old)
     {
-        bool isWaiting = WaitingVersion.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> found);
+        bool isWaiting = BufferedVersion.TryGet(transaction.Reader, transaction.Trees, key, out ReadOnlySpan<byte> found);
         bool waits = mayWait && (isWaiting || waiting.MayTake(transaction, key, out found));
         exists = isWaiting || waits;
         old = exists ? KeepOld(VersionRecord.Parse(found, isRun: false)) : default;
@@ -242,7 +242,7 @@ internal sealed class VersionWriter(TreeStore store, WaitingVersions waiting)
         (long Revision, int Order) place, ReadOnlySpan<byte> replaced, bool isRun)
     {
         RevisionEntry.PutCarrying(store, transaction, change, key, place, replaced, isRun);
-        transaction.Marks[MvccMark.Carried] += replaced.IsEmpty ? 0 : 1;
+        transaction.Marks[MvccMetaField.Carried] += replaced.IsEmpty ? 0 : 1;
     }
 
     private static bool IsMilestone(TreeTransaction transaction, ReadOnlySpan<byte> historyKey)

@@ -4,7 +4,7 @@ namespace RaftKv.Storage.Pages;
 /// Tracks the pages whose only copy is in memory, in creation order, so that the writer can spill the oldest when there are too many
 /// (<see cref="PageSpiller"/>). The cache's lock guards the count. Only the writer uses the order.
 /// </summary>
-internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameSupply frames, int pageSizeBytes)
+internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAllocator frames, int pageSizeBytes)
 {
     // Background writes start when the headroom is the limit divided by this. Starting earlier would write pages that a checkpoint is about to write.
     private const int SlackShare = 32;

@@ -4,21 +4,21 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>
 /// Caches tree pages in native memory, within one budget. A hit takes three array lookups and no lock. A miss reads the page
-/// (<see cref="PageLoader"/>) into a frame (<see cref="FrameSupply"/>) and links that frame into the page table.
+/// (<see cref="PageLoader"/>) into a frame (<see cref="FrameAllocator"/>) and links that frame into the page table.
 /// </summary>
 internal sealed unsafe class PageCache : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly FrameSupply _frames;
+    private readonly FrameAllocator _frames;
     private readonly PageLoader _loader;
 
     public PageCache(PageFile file, ReaderRegistry readers, long budgetBytes)
     {
         File = file;
         PageSizeBytes = file.PageSizeBytes;
-        _frames = new FrameSupply(_lock, file, readers, Table, budgetBytes);
+        _frames = new FrameAllocator(_lock, file, readers, Table, budgetBytes);
         Dirty = new DirtyPages(_lock, Table, _frames, PageSizeBytes);
-        Seals = new PageSeals(_lock, Table, _frames, Dirty, PageSizeBytes);
+        Seals = new PendingChecksums(_lock, Table, _frames, Dirty, PageSizeBytes);
         _loader = new PageLoader(_lock, file, Table, _frames, Seals);
     }
 
@@ -32,7 +32,7 @@ internal sealed unsafe class PageCache : IDisposable
     public DirtyPages Dirty { get; }
 
     /// <summary>Checksums that pointers do not carry yet.</summary>
-    public PageSeals Seals { get; }
+    public PendingChecksums Seals { get; }
 
     /// <summary>The native memory in use for pages and the page table.</summary>
     public long AllocatedBytes

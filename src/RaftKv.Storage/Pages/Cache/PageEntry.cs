@@ -16,7 +16,8 @@ internal struct PageEntry
     public uint Checksum;
 
     /// <summary>
-    /// Nonzero once this process has written the page's current content, which makes <see cref="Checksum"/> valid. See <see cref="PageSeals.Age"/>.
+    /// Nonzero once this process has written the page's current content, which makes <see cref="Checksum"/> valid. See
+    /// <see cref="PendingChecksums.Age"/>.
     /// </summary>
     public byte Written;
 

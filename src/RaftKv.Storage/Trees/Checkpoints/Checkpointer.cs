@@ -25,7 +25,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
         new(store.File, store.Cache, new PageReader(store.Cache, store.Readers, store.Readers.Acquire()));
     private MetaPage _meta = meta;
     private List<uint> _freeListPages = freeListPages;
-    private ReplayWork _inCheckpoint;      // the replay work that the running checkpoint will save
+    private ReplayCost _inCheckpoint;      // the replay work that the running checkpoint will save
     private long _pagesReplaced;           // since the newest checkpoint
     private long _replacedInCheckpoint;    // the pages replaced before the running checkpoint began
     private long _bytesToPace;
@@ -34,7 +34,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     public MetaPage Durable => Volatile.Read(ref _meta);
 
     /// <summary>The work that recovery would have to replay after a crash.</summary>
-    public ReplayWork SinceDurable { get; private set; }
+    public ReplayCost SinceDurable { get; private set; }
 
     /// <summary>The pages that hold the free list of the newest durable checkpoint.</summary>
     public IReadOnlyList<uint> FreeListPages => _freeListPages;
@@ -65,7 +65,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     /// limited to <paramref name="bytesMax"/> per second until it finishes. Do not call it inside a transaction.
     /// </summary>
     /// <param name="bytesMax">
-    /// The size at which a checkpoint is due, as <see cref="ReplayWork.InBytes"/>. Throttling starts at 1.5 times this size, or overwrites would be
+    /// The size at which a checkpoint is due, as <see cref="ReplayCost.InBytes"/>. Throttling starts at 1.5 times this size, or overwrites would be
     /// throttled most of the time.
     /// </param>
     public void Pace(long bytesMax)

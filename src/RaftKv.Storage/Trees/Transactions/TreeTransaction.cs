@@ -65,7 +65,7 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     public bool CanWait { get; set; }
 
     /// <summary>The cost of replaying the transaction.</summary>
-    public ReplayWork Work => CanWait ? default : new ReplayWork(WrittenBytes, _oldPages);
+    public ReplayCost Work => CanWait ? default : new ReplayCost(WrittenBytes, _oldPages);
 
     /// <summary>Begins a change. Pages found during it stay at their addresses until <see cref="EndChange"/>.</summary>
     /// <param name="usesReserve">Whether the change may use the space reserved for deletions.</param>

@@ -3,11 +3,11 @@ namespace RaftKv.Backups;
 /// <summary>The backup histories in a target, and which history replaces which. Replacement is determined without clocks.</summary>
 internal sealed class BackupListing
 {
-    private readonly Succession[] _successions;
+    private readonly HistoryReplacement[] _successions;
 
     public BackupListing(IReadOnlyList<string> names)
     {
-        _successions = [.. names.Select(Succession.Parse).OfType<Succession>()];
+        _successions = [.. names.Select(HistoryReplacement.Parse).OfType<HistoryReplacement>()];
         Histories =
         [
             .. names.Select(BackupName.Parse).OfType<BackupName>().GroupBy(static file => file.History)
@@ -43,7 +43,7 @@ internal sealed class BackupListing
             .Max(id => Of(id).Head.Revision);
 
     /// <summary>Returns the succession files that a new history must still write in order to replace its origin.</summary>
-    public IEnumerable<Succession> Claims(ulong successor, ulong origin, long sharedRevision)
+    public IEnumerable<HistoryReplacement> Claims(ulong successor, ulong origin, long sharedRevision)
     {
         HashSet<ulong> related = Closure(origin, id => _successions.Where(claim => claim.History == id || claim.Predecessor == id)
             .SelectMany(static claim => (ulong[])[claim.History, claim.Predecessor]).Where(other => other != successor));
@@ -51,7 +51,7 @@ internal sealed class BackupListing
         // Restoring from an earlier history also replaces the later ones, unless several of them may still be in use.
         bool isOneLine = line.Count(history => !IsReplaced(history)) <= 1;
         return line.Where(history => (isOneLine || history.Id == origin) && !Before(successor).Contains(history.Id))
-            .Select(history => new Succession(successor, history.Id, history.Head.Id, sharedRevision));
+            .Select(history => new HistoryReplacement(successor, history.Id, history.Head.Id, sharedRevision));
     }
 
     private static HashSet<ulong> Closure(ulong start, Func<ulong, IEnumerable<ulong>> next)

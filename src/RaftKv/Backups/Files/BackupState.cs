@@ -48,10 +48,10 @@ internal sealed record BackupState
     /// <summary>The total time that leaders have run since the last scheduled full backup began.</summary>
     public TimeSpan FullAge { get; init; }
 
-    /// <summary>The history that this history replaces. Reset to 0 once the <see cref="Succession"/> files are written.</summary>
+    /// <summary>The history that this history replaces. Reset to 0 once the <see cref="HistoryReplacement"/> files are written.</summary>
     public ulong Origin { get; init; }
 
-    /// <inheritdoc cref="Succession.SharedRevision"/>
+    /// <inheritdoc cref="HistoryReplacement.SharedRevision"/>
     public long SharedRevision { get; init; }
 
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>

@@ -3,7 +3,7 @@ namespace RaftKv.Backups;
 /// <summary>
 /// Lists the backups in a target, and chooses the state to restore. Fails rather than silently choosing an older or ambiguous state.
 /// </summary>
-internal sealed class BackupCatalog(BackupPlace place)
+internal sealed class BackupCatalog(BackupReader place)
 {
     private const int ComparedFilesMax = 3;
 
@@ -70,7 +70,7 @@ internal sealed class BackupCatalog(BackupPlace place)
     private static IEnumerable<BackupName> Candidates(BackupHistory history, RestoreOptions options, DateTimeOffset now)
     {
         if (options.Time is { } time)
-            return TimeChoice.Choose(history.MainLine(), time, now) is { } saved ? [saved] : [];
+            return PointInTimeSearch.Choose(history.MainLine(), time, now) is { } saved ? [saved] : [];
         if (options.Revision == 0)
             return [history.Head];
         BackupName[] main = [.. history.MainLine().Where(Holds).Reverse().OrderBy(file => file.Revision != options.Revision)];

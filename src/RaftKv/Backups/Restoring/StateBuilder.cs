@@ -10,7 +10,7 @@ namespace RaftKv.Backups;
 /// <param name="plan">The files to restore.</param>
 /// <param name="options">The options for opening the store.</param>
 /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
-internal sealed class StateBuilder(BackupPlace place, RestorePlan plan, MvccOptions options, Action<long, long>? progress)
+internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOptions options, Action<long, long>? progress)
 {
     /// <summary>Builds the store and returns it open. Replaces any store in the directory.</summary>
     /// <exception cref="RaftKvException">

@@ -15,14 +15,14 @@ internal sealed class BackupJob
     private readonly StoreReader _reader;
     private readonly IBackupTarget _target;
     private readonly BackupThreads _threads;
-    private readonly BackupPace _pace;
+    private readonly BackupThrottle _pace;
     private readonly long _start;
     private (MvccStore Store, IDisposable View)? _held;
 
     public BackupJob(IBackupTarget target, StoreReader reader, BackupThreads threads)
     {
         (_target, _reader, _threads, _start) = (target, reader, threads, threads.Time.GetTimestamp());
-        _pace = new BackupPace(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
+        _pace = new BackupThrottle(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
     }
 
     /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>

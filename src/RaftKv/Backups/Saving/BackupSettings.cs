@@ -6,7 +6,7 @@ namespace RaftKv.Backups;
 /// <summary>A copy of the backup options, taken when the store is opened.</summary>
 internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions options)
 {
-    public IBackupTarget Target { get; } = BackupPlace.TargetOf(options.Folder, options.Target);
+    public IBackupTarget Target { get; } = BackupReader.TargetOf(options.Folder, options.Target);
 
     public TimeSpan Interval { get; } = options.Interval;
 

@@ -219,7 +219,7 @@ internal sealed class BackupWriter
         }
         foreach (string name in audit.LeftOvers(_full?.Name))
             Pruner.Report(await job.TryDeleteAsync(name).InPlace());
-        foreach (Succession claim in audit.Claims)
+        foreach (HistoryReplacement claim in audit.Claims)
             await job.SaveAsync(claim.ToString(), []).InPlace();
         state = state with { Origin = 0, SharedRevision = 0 };
         if (!audit.IsChainWhole)

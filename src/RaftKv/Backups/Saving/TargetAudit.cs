@@ -22,7 +22,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
     public bool IsOvertaken => History.Changes.Count > 0 && (History.Head != state.Last || _listing.IsReplaced(History));
 
     /// <summary>The succession files that must still be written if this history replaces another.</summary>
-    public IEnumerable<Succession> Claims => state.Origin == 0 ? [] : _listing.Claims(state.History, state.Origin, state.SharedRevision);
+    public IEnumerable<HistoryReplacement> Claims => state.Origin == 0 ? [] : _listing.Claims(state.History, state.Origin, state.SharedRevision);
 
     /// <summary>
     /// Whether the history has files that this cluster cannot have written. That happens if its data directories were cloned or replaced with a copy.
@@ -53,7 +53,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
     /// <summary>Returns the partial files that a killed writer of this history left behind.</summary>
     public IEnumerable<string> LeftOvers(BackupName? running) => names.Where(name => name.EndsWith(FolderTarget.Partial, StringComparison.Ordinal)
         && name[..^FolderTarget.Partial.Length] is var whole && whole != running?.ToString()
-        && (BackupName.Parse(whole)?.History ?? Succession.Parse(whole)?.History) == state.History);
+        && (BackupName.Parse(whole)?.History ?? HistoryReplacement.Parse(whole)?.History) == state.History);
 
     private async Task<Stream?> OpenUnlessArchivedAsync(BackupName name)
     {

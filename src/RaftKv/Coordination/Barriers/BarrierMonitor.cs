@@ -70,7 +70,7 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
             return new State(marker.Passed, Changed: null);
         // A watch from an earlier check also reports every change after this one.
         if (_changed is null or { IsValueCreated: true, Value.IsCompleted: true })
-            _changed = new Lazy<Task>(() => Changes.NextOfAnyAsync(store, marker.Keys, seen.Revision, closed).AsTask());
+            _changed = new Lazy<Task>(() => ChangeWait.NextOfAnyAsync(store, marker.Keys, seen.Revision, closed).AsTask());
         return new State(marker.Passed, _changed);
     }
 

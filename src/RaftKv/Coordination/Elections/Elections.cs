@@ -74,7 +74,7 @@ public sealed class Elections
             }
             // While there is a leader, changes of the other candidates' keys do not matter.
             KeyRange keys = first is null ? line.Keys : KeyRange.Single(first.Key);
-            await Changes.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await ChangeWait.NextAsync(_store, keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -109,12 +109,12 @@ public sealed class Elections
         }
     }
 
-    private async ValueTask<Place?> StandAsync(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
+    private async ValueTask<WaitEntry?> StandAsync(WaitQueue line, ReadOnlyMemory<byte> value, TimeSpan timeToLive, CancellationToken stopping)
     {
         try
         {
             return (await HoldRules.InsistAsync(
-                () => line.WaitAsync(WaitRule.Exclusive, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).Place;
+                () => line.WaitAsync(WaitRule.Exclusive, value, timeToLive, _endless, stopping), _time, stopping).InPlace()).WaitEntry;
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {

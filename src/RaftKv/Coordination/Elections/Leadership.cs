@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <summary>This instance's leadership of an election. <see cref="Hold.Lost"/> is also canceled when the election loop is stopped.</summary>
 public sealed class Leadership : Hold
 {
-    internal Leadership(Place place)
+    internal Leadership(WaitEntry place)
         : base(place)
     {
     }
@@ -17,6 +17,6 @@ public sealed class Leadership : Hold
     /// With <see cref="RaftKvError.LeaseNotFound"/>, this instance is no longer the leader, and nothing was written.
     /// </exception>
     public async ValueTask ProclaimAsync(ReadOnlyMemory<byte> value, CancellationToken cancellationToken = default) =>
-        await TransactAsync(Transaction.Always(Operation.Put(Place.Key, value, new PutOptions { Lease = Place.Lease.Id })), cancellationToken)
+        await TransactAsync(Transaction.Always(Operation.Put(WaitEntry.Key, value, new PutOptions { Lease = WaitEntry.Lease.Id })), cancellationToken)
             .InPlace();
 }

@@ -25,7 +25,7 @@ public sealed class Locks
     public async ValueTask<LockHandle> AcquireAsync(string name, LockOptions? options = null, CancellationToken cancellationToken = default)
     {
         LockOptions how = Check(name, options);
-        (Place? place, bool isOwn) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
+        (WaitEntry? place, bool isOwn) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
         return place is null
             ? throw HoldRules.TooLate($"The lock '{name}' was not free", how.WaitTimeout, isOwn)
             : new LockHandle(place, name, how.Shared);
@@ -42,7 +42,7 @@ public sealed class Locks
         LockOptions how = Check(name, options);
         if (how.WaitTimeout == TimeSpan.Zero)
             return await TryAcquireAsync(name, how, cancellationToken).InPlace();
-        (Place? place, _) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
+        (WaitEntry? place, _) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
         return place is null ? null : new LockHandle(place, name, how.Shared);
     }
 
@@ -57,11 +57,11 @@ public sealed class Locks
         LockOptions how = Check(name, options);
         if (!await _line(name).IsFreeAsync(Rule(how), cancellationToken).InPlace())
             return null;
-        (Place? place, _) = await WaitAsync(name, how, TimeSpan.Zero, cancellationToken).InPlace();
+        (WaitEntry? place, _) = await WaitAsync(name, how, TimeSpan.Zero, cancellationToken).InPlace();
         return place is null ? null : new LockHandle(place, name, how.Shared);
     }
 
-    private ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
+    private ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
         string name, LockOptions how, TimeSpan timeout, CancellationToken cancellationToken) =>
         _line(name).WaitAsync(Rule(how), Rule(how).Value, how.TimeToLive, new WaitDeadline(_time, timeout), cancellationToken);
 

@@ -36,7 +36,7 @@ public sealed class Semaphores
         HoldRules.CheckCount(countMax, nameof(countMax));
         WaitOptions how = options ?? WaitOptions.Default;
         HoldRules.Check(how);
-        (Place? place, _) = await _line(name).WaitAsync(
+        (WaitEntry? place, _) = await _line(name).WaitAsync(
             WaitRule.Limited(countMax), default, how.TimeToLive, new WaitDeadline(_time, how.WaitTimeout), cancellationToken).InPlace();
         return place is null ? null : new SemaphoreHandle(place, name);
     }

@@ -82,7 +82,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
     private TimeSpan Pause(TimeSpan attempt, int conflicts)
     {
         double longest = Math.Min(Math.Max(1, attempt.TotalMilliseconds) * 8 * conflicts, PauseMax.TotalMilliseconds);
-        return TimeSpan.FromMilliseconds(longest * (Surroundings.Draw(store) & 1023) / 1024);
+        return TimeSpan.FromMilliseconds(longest * (StoreEnvironment.Draw(store) & 1023) / 1024);
     }
 
     private static RaftKvException TooMany(string[] keys) => new(

@@ -8,7 +8,7 @@ namespace RaftKv.Coordination;
 /// <param name="leases">The pool of that lease.</param>
 /// <param name="ids">Creates the ID of an item that moves to the end of the queue.</param>
 /// <param name="attemptsMax">The number of attempts after which an item becomes a dead letter, or null for no limit.</param>
-internal sealed class ItemTaker(QueueKeys keys, Place place, LeasePool leases, ItemIdSource ids, int? attemptsMax)
+internal sealed class ItemTaker(QueueKeys keys, WaitEntry place, LeasePool leases, ItemIdSource ids, int? attemptsMax)
 {
     private const string Unfinished = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
 
@@ -101,7 +101,7 @@ internal sealed class ItemTaker(QueueKeys keys, Place place, LeasePool leases, I
         if (claimedAt is null || pair is null)
             return new Outcome(IsPlaceLost: true);
         place.GoOn();
-        return new Outcome(new QueueItem(new Place(Store, leases, place.Lease, claim, claimedAt.Value), keys, pair, before, attemptsMax));
+        return new Outcome(new QueueItem(new WaitEntry(Store, leases, place.Lease, claim, claimedAt.Value), keys, pair, before, attemptsMax));
     }
 
     private Transaction WhenUnchanged(string id, KeyValue? record) => Transaction.When(

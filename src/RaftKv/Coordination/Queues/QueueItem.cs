@@ -9,7 +9,7 @@ public sealed class QueueItem : Hold
     private readonly QueueKeys _keys;
     private readonly string _id;
 
-    internal QueueItem(Place place, QueueKeys keys, KeyValue pair, AttemptRecord before, int? attemptsMax)
+    internal QueueItem(WaitEntry place, QueueKeys keys, KeyValue pair, AttemptRecord before, int? attemptsMax)
         : base(place)
     {
         (_keys, _id, Value) = (keys, keys.Items.IdOf(pair), pair.Value);
@@ -85,19 +85,19 @@ public sealed class QueueItem : Hold
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
     private async ValueTask<bool> EndAsync(Transaction transaction, CancellationToken cancellationToken)
     {
-        KeyMonitor monitor = Place.Lease.Monitor!;
+        KeyMonitor monitor = WaitEntry.Lease.Monitor!;
         monitor.ExpectsDeletion = true;
         try
         {
             // Nesting the transaction would leave the caller fewer of TransactionOperationsMax.
-            Transaction guarded = Transaction.When([Guard, Place.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
-            if (await Place.Store.TryCommitAsync(guarded, cancellationToken).InPlace() is { Succeeded: false })
+            Transaction guarded = Transaction.When([Guard, WaitEntry.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
+            if (await WaitEntry.Store.TryCommitAsync(guarded, cancellationToken).InPlace() is { Succeeded: false })
             {
                 // This throws if the item is no longer held. Otherwise one of the caller's conditions was false.
                 await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
                 return false;
             }
-            await Place.ForgetAsync().InPlace();
+            await WaitEntry.ForgetAsync().InPlace();
             return true;
         }
         finally

@@ -31,7 +31,7 @@ public sealed class Queues
     internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitQueue> line)
     {
         (_store, _time, _leases, _line, _ids, _search) = (store, time, leases, line, new ItemIdSource(store), new ItemSearch(store));
-        (_eviction, _dueTime) = (new TakerEviction(store, time, _search), Surroundings.GivenLeaseTimeOf(store) ?? time);
+        (_eviction, _dueTime) = (new TakerEviction(store, time, _search), StoreEnvironment.GivenLeaseTimeOf(store) ?? time);
     }
 
     /// <summary>Adds an item to the end of a queue.</summary>
@@ -246,7 +246,7 @@ public sealed class Queues
         ((RangeResult)read).Count - ((RangeResult)read).Items.Count(pair => !ItemId.IsValid(folder.IdOf(pair)));
 
     // Returns null if the time is up.
-    private async ValueTask<Place?> WaitUntilFirstAsync(
+    private async ValueTask<WaitEntry?> WaitUntilFirstAsync(
         QueueKeys keys, WaitQueue takers, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         _eviction.BeginWait(keys, takers);
@@ -254,7 +254,7 @@ public sealed class Queues
         {
             while (true)
             {
-                (Place? place, bool isBlockedLocally) =
+                (WaitEntry? place, bool isBlockedLocally) =
                     await takers.WaitAsync(WaitRule.Exclusive, default, timeToLive, deadline, cancellationToken).InPlace();
                 if (place is not null || isBlockedLocally || !await _eviction.TryEvictAsync(keys, takers, cancellationToken).InPlace())
                     return place;

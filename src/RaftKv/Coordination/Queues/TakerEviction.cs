@@ -68,7 +68,7 @@ internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, Ite
             try
             {
                 if ((await CheckAsync(keys, takers, stop).InPlace()).HealthyAt is { } revision)
-                    await Changes.NextAsync(store, keys.ItemsToTakers, revision, onlyDeletes: false, stop).InPlace();
+                    await ChangeWait.NextAsync(store, keys.ItemsToTakers, revision, onlyDeletes: false, stop).InPlace();
             }
             catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException or OperationCanceledException)
             {

@@ -28,13 +28,13 @@ public sealed class ServiceRegistration : IAsyncDisposable
 
     internal async ValueTask BeginAsync(CancellationToken cancellationToken) => _kept = KeepAsync(await ComeAsync(cancellationToken).InPlace());
 
-    private async ValueTask<Place> ComeAsync(CancellationToken cancellationToken)
+    private async ValueTask<WaitEntry> ComeAsync(CancellationToken cancellationToken)
     {
         WaitDeadline endless = new(_time, Timeout.InfiniteTimeSpan);
-        return (await _line.WaitAsync(WaitRule.Unlimited, _value, _timeToLive, endless, cancellationToken).InPlace()).Place!;
+        return (await _line.WaitAsync(WaitRule.Unlimited, _value, _timeToLive, endless, cancellationToken).InPlace()).WaitEntry!;
     }
 
-    private async Task KeepAsync(Place place)
+    private async Task KeepAsync(WaitEntry place)
     {
         try
         {
@@ -56,7 +56,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
         }
     }
 
-    private async ValueTask UntilEndedAsync(Place place)
+    private async ValueTask UntilEndedAsync(WaitEntry place)
     {
         place.Monitor();
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(place.Lease.Ended, _ending.Token);

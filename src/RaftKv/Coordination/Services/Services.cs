@@ -45,10 +45,11 @@ public sealed class Services
         ObserveAsync(Line(name), cancellationToken);
 
     /// <summary>Registers an instance once, for a caller that must know when the registration is lost.</summary>
-    internal async ValueTask<Place> EnterAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    internal async ValueTask<WaitEntry> EnterAsync(string name, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         WaitDeadline endless = new(_time, Timeout.InfiniteTimeSpan);
-        return (await Line(name).WaitAsync(WaitRule.Unlimited, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).Place!;
+        WaitQueue line = Line(name);
+        return (await line.WaitAsync(WaitRule.Unlimited, value, HoldOptions.Default.TimeToLive, endless, cancellationToken).InPlace()).WaitEntry!;
     }
 
     // Resumes on the thread pool, because the caller's code follows each await.
@@ -60,7 +61,7 @@ public sealed class Services
             (IReadOnlyList<ServiceInstance> instances, long revision) = await HoldRules.InsistAsync(
                 () => ReadAsync(line, cancellationToken), _time, cancellationToken).ConfigureAwait(false);
             yield return instances;
-            await Changes.NextAsync(_store, line.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
+            await ChangeWait.NextAsync(_store, line.Keys, revision, onlyDeletes: false, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -61,7 +61,7 @@ internal static class HoldRules
             {
                 return await ask().InPlace();
             }
-            catch (RaftKvException failed) when (PassingErrors.Contains(failed.Error))
+            catch (RaftKvException failed) when (TransientErrors.Contains(failed.Error))
             {
                 await Task.Delay(Pause, time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
             }

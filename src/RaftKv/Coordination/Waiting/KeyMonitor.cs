@@ -52,7 +52,7 @@ internal sealed class KeyMonitor(
         try
         {
             while (await HoldRules.InsistAsync(ReadAsync, time, ended).InPlace() is { } seen)
-                await Changes.NextAsync(store, KeyRange.Single(key), seen, onlyDeletes: false, ended).InPlace();
+                await ChangeWait.NextAsync(store, KeyRange.Single(key), seen, onlyDeletes: false, ended).InPlace();
         }
         catch (Exception failed) when (IsUnanswered(failed))
         {

@@ -14,13 +14,13 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
 
     private TimeSpan Left => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerMax : timeout - time.GetElapsedTime(_start);
 
-    /// <summary>Like <see cref="Changes.NextAsync"/>, but also returns at the deadline. The caller must check its condition.</summary>
+    /// <summary>Like <see cref="ChangeWait.NextAsync"/>, but also returns at the deadline. The caller must check its condition.</summary>
     public ValueTask UntilChangedAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken) =>
-        UntilAsync(cancel => Changes.NextAsync(store, keys, seen, onlyDeletes, cancel), cancellationToken);
+        UntilAsync(cancel => ChangeWait.NextAsync(store, keys, seen, onlyDeletes, cancel), cancellationToken);
 
     /// <summary>Waits until an entry of this process has left its wait queue, or until the deadline.</summary>
     /// <returns>Whether the entry's key and all older keys are gone.</returns>
-    public async ValueTask<bool> UntilGoneAsync(Place place, CancellationToken cancellationToken)
+    public async ValueTask<bool> UntilGoneAsync(WaitEntry place, CancellationToken cancellationToken)
     {
         await UntilAsync(cancel => new ValueTask(place.Gone.WaitAsync(cancel)), cancellationToken).InPlace();
         return place.Gone.IsCompleted && await place.Gone.InPlace();

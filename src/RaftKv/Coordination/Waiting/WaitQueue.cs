@@ -62,7 +62,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
 
     /// <summary>Waits in the queue until the rule lets the caller proceed, or until the timeout. A failed wait leaves no key behind.</summary>
     /// <returns>The caller's entry, or null after the timeout; and whether a caller of this process was blocking it then.</returns>
-    public async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitAsync(
+    public async ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitAsync(
         WaitRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -119,7 +119,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     private ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, RangeOptions read, CancellationToken cancellationToken) =>
         read.KeysOnly ? ContendersAsync(found, cancellationToken) : new([.. found.Items.Where(IsOfLine)]);
 
-    private async ValueTask<(Place? Place, bool IsBlockedLocally)> WaitInStoreAsync(
+    private async ValueTask<(WaitEntry? WaitEntry, bool IsBlockedLocally)> WaitInStoreAsync(
         Waiter waiter, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
         for (bool isNew = false; ; isNew = true)
@@ -129,7 +129,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             bool isHeld = false;
             try
             {
-                (WaitResult result, Place? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
+                (WaitResult result, WaitEntry? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
                 if (result == WaitResult.TimedOut)
                     return (null, IsLocal(blocker!));
                 isHeld = result == WaitResult.Acquired && place!.IsHeld;
@@ -148,13 +148,13 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         }
     }
 
-    private async ValueTask<(WaitResult Result, Place? Place, KeyValue? Blocker)> EnterAndWaitAsync(
+    private async ValueTask<(WaitResult Result, WaitEntry? WaitEntry, KeyValue? Blocker)> EnterAndWaitAsync(
         HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
         try
         {
-            (Place? place, long count) = await EnterAsync(lease, waiter.Value, either.Token).InPlace();
+            (WaitEntry? place, long count) = await EnterAsync(lease, waiter.Value, either.Token).InPlace();
             if (place is null)
                 return (WaitResult.Lost, null, null);
             waiter.Ticket.MarkEntered();
@@ -177,7 +177,8 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
 
     // The write also counts the queue, so a caller that need not wait reads no keys. If the key exists, a delayed write of the lease's previous user
     // created it.
-    private async ValueTask<(Place? Place, long Count)> EnterAsync(HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    private async ValueTask<(WaitEntry? WaitEntry, long Count)> EnterAsync(
+        HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
         byte[] key = [.. _prefix, .. KeyRange.Bytes(lease.Id.ToString("x", CultureInfo.InvariantCulture))];
         TransactionResult? entered = await store.TryCommitAsync(
@@ -187,12 +188,13 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             cancellationToken).InPlace();
         if (entered is not { Succeeded: true })
             return (null, 0);
-        Place place = new(store, leases, lease, key, entered.Revision);
+        WaitEntry place = new(store, leases, lease, key, entered.Revision);
         place.Join(localWaiters);
         return (place, ((RangeResult)entered.Results[1]).Count);
     }
 
-    private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(Place place, Waiter waiter, CancellationToken cancellationToken)
+    private async ValueTask<(WaitResult Result, KeyValue? Blocker)> WaitForOlderAsync(
+        WaitEntry place, Waiter waiter, CancellationToken cancellationToken)
     {
         (WaitRule rule, _, WaitDeadline deadline, Admission.Ticket ticket) = waiter;
         long seen = place.Revision;
@@ -249,7 +251,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         }
     }
 
-    private async ValueTask<bool> SignalAsync(Place place, CancellationToken cancellationToken)
+    private async ValueTask<bool> SignalAsync(WaitEntry place, CancellationToken cancellationToken)
     {
         PutOptions kept = new() { Lease = place.Lease.Id, KeepsValue = true };
         Transaction signal = Transaction.When(place.Guard, place.LeaseGuard).Then(Operation.Put(place.Key, default, kept));

@@ -1,0 +1,113 @@
+using System.Net;
+using RaftKv.Etcd;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>The initial cluster that the flags describe. These flags apply only at a member's first start.</summary>
+internal sealed class InitialClusterFlags
+{
+    private InitialClusterFlags(EtcdMember self, IReadOnlyList<EtcdMember> all)
+    {
+        Self = self;
+        All = all;
+    }
+
+    public EtcdMember Self { get; }
+
+    public IReadOnlyList<EtcdMember> All { get; }
+
+    /// <exception cref="SettingsException">The flags contradict each other, or ask for discovery.</exception>
+    public static InitialClusterFlags Read(FlagValues values)
+    {
+        RequireNoOtherSource(values);
+        string name = values.Text("name");
+        string[] own = AdvertisedUrls.ForPeers(values);
+        if (own.Length == 0)
+            throw new SettingsException("--initial-advertise-peer-urls is empty; give an address, or remove the flag");
+        bool isSole = !values.IsSet("initial-cluster") || values.Text("initial-cluster") == $"default={FlagTable.DefaultPeerUrls}";
+        Dictionary<string, SortedSet<string>> cluster = isSole
+            ? new() { [name] = new SortedSet<string>(own, StringComparer.Ordinal) }
+            : Parse(values.Text("initial-cluster"), allowsUnnamed: values.Text("initial-cluster-state") == "existing");
+        if (!cluster.TryGetValue(name, out SortedSet<string>? listed))
+            throw new SettingsException($"couldn't find local name \"{name}\" in the initial cluster configuration");
+        if (cluster.Values.SelectMany(urls => urls).CountBy(url => url).FirstOrDefault(url => url.Value > 1).Key is { } twice)
+            throw new SettingsException($"--initial-cluster has the duplicate url {twice}; give each member a unique address");
+        // A joining member is not checked, because its address was recorded when it was added.
+        bool keepsDefault = !values.IsSet("initial-advertise-peer-urls") && listed.SetEquals([FlagTable.DefaultPeerUrls]);
+        if (values.Text("initial-cluster-state") != "existing" && !keepsDefault)
+            Compare(name, listed, own);
+        string token = values.Text("initial-cluster-token");
+        EtcdMember[] all = [.. cluster.Select(member => Describe([.. member.Value], token))];
+        return new InitialClusterFlags(all.First(member => member.PeerUrls.SequenceEqual(listed)), all);
+    }
+
+    /// <summary>Reads members with their addresses, written as <c>name=url,name=url</c>.</summary>
+    /// <param name="given">The text.</param>
+    /// <param name="allowsUnnamed">Whether <c>=url</c> is valid. <c>etcdctl member add</c> prints that for a member that has not started yet.</param>
+    /// <exception cref="SettingsException">The text is malformed.</exception>
+    public static Dictionary<string, SortedSet<string>> Parse(string given, bool allowsUnnamed = false)
+    {
+        Dictionary<string, SortedSet<string>> cluster = [];
+        foreach (string part in given.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
+        {
+            int at = part.IndexOf('=', StringComparison.Ordinal);
+            if (at < (allowsUnnamed ? 0 : 1) || at == part.Length - 1 || UrlList.Mistake(part[(at + 1)..]) is not null)
+                throw new SettingsException($"error setting up initial cluster: \"{part}\" is not of the form name=http://host:port");
+            string name = at > 0 ? part[..at] : part;
+            if (!cluster.TryGetValue(name, out SortedSet<string>? urls))
+                cluster.Add(name, urls = new SortedSet<string>(StringComparer.Ordinal));
+            urls.Add(part[(at + 1)..].TrimEnd('/'));
+        }
+        return cluster;
+    }
+
+    // If these settings were ignored, each member would bootstrap a cluster of its own.
+    private static void RequireNoOtherSource(FlagValues values)
+    {
+        if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } asked)
+            throw new SettingsException($"--{asked.Name} is not supported by this server; list the members in --initial-cluster");
+        if (values.File is null || values.IsSet("initial-cluster"))
+            return;
+        static string Letters(string name) => string.Concat(name.Where(char.IsLetter)).ToUpperInvariant();
+        foreach (string meant in FlagTable.Discovery().Select(flag => flag.Name).Append("discovery-config").Append("initial-cluster"))
+        {
+            if (values.PassedOver.Find(other => Letters(other.Name) == Letters(meant) || other.Name == Flag.Variable(meant)) is ({ } name, var why))
+                throw new SettingsException(
+                    $"{name} would be ignored ({why}), but it determines the cluster's members; set initial-cluster in {values.File}");
+        }
+    }
+
+    // Compares the URLs by resolved address, because one flag may use a host name and the other an IP address. A name may have several addresses.
+    private static void Compare(string name, IEnumerable<string> listed, string[] own)
+    {
+        Dictionary<string, EndPoint[]> places = listed.Union(own).ToDictionary(url => url, Places);
+        bool IsAmong(string url, IEnumerable<string> others) => others.Any(other => places[other].Intersect(places[url]).Any());
+        string missing = string.Join(',', listed.Where(url => !IsAmong(url, own)).Select(url => $"{name}={url}"));
+        if (missing.Length == 0 && own.All(url => IsAmong(url, listed)))
+            return;
+        string all = string.Join(',', own);
+        string entries = string.Join(',', listed.Select(url => $"{name}={url}"));
+        throw new SettingsException(missing.Length > 0
+            ? $"--initial-cluster has {missing} but missing from --initial-advertise-peer-urls={all}"
+            : $"--initial-advertise-peer-urls has {all} but missing from --initial-cluster={entries}");
+    }
+
+    private static EndPoint[] Places(string url)
+    {
+        EndPoint place = UrlList.ToReach(url);
+        if (place is not DnsEndPoint named)
+            return [place];
+        try
+        {
+            return [place, .. Dns.GetHostAddresses(named.Host).Select(address => new IPEndPoint(address, named.Port))];
+        }
+        catch (System.Net.Sockets.SocketException)
+        {
+            // A name that cannot be resolved now is compared as it is written.
+            return [place];
+        }
+    }
+
+    private static EtcdMember Describe(string[] peerUrls, string token) =>
+        new() { Id = EtcdIds.Member(peerUrls, token), PeerUrls = peerUrls };
+}

@@ -1,0 +1,86 @@
+using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
+using RaftKv.Etcd;
+using RaftKv.EtcdFiles;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Cli.Takeover;
+
+/// <summary>Determines whether the etcd files next to a store have changed since their takeover. It modifies nothing.</summary>
+internal static class EtcdFilesCheck
+{
+    // The maximum spread of modification times that copying a directory causes, unless the directory is very large.
+    private static readonly TimeSpan CopyTime = TimeSpan.FromMinutes(1);
+
+    /// <summary>Whether etcd files exist that may be newer than the store.</summary>
+    public static bool AreNew(string dataDirectory, string? logDirectory) =>
+        File.Exists(DataLayout.EtcdDatabase(dataDirectory)) && Recognize(dataDirectory, logDirectory) is null;
+
+    /// <summary>Returns the origin to record if the store was built from these files, otherwise null.</summary>
+    /// <exception cref="IOException">It cannot be determined.</exception>
+    public static EtcdOrigin? Recognize(string dataDirectory, string? logDirectory)
+    {
+        if (EtcdOrigin.Read(DataLayout.Store(dataDirectory)) is { } known)
+            return known.Recognize(dataDirectory);
+        return DataLayout.OuterStore(dataDirectory) is { } store && DataLayout.OuterIdentity(dataDirectory) is { } identity
+            ? RecognizeUnrecorded(dataDirectory, logDirectory, store, identity)
+            : null;
+    }
+
+    // A store in the first layout has no origin record. Its content can prove that it was built from other files, but file times are only a hint.
+    private static EtcdOrigin? RecognizeUnrecorded(string dataDirectory, string? logDirectory, string store, string identityFile)
+    {
+        bool areLater = AreLater(DataLayout.EtcdDatabase(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
+        EtcdDirectory source;
+        try
+        {
+            source = EtcdDirectory.Open(dataDirectory, logDirectory);
+        }
+        catch (EtcdFileException) when (!areLater)
+        {
+            return EtcdOrigin.Of(dataDirectory, null, null);        // Some files were removed, or --wal-dir is no longer given.
+        }
+        using (source)
+        {
+            MemberIdentity identity = MemberIdentityFile.Read(dataDirectory)!;
+            // A takeover starts the store's log after the last entry that etcd knew to be committed.
+            ulong? begin = LogBegin(store);
+            if (identity.Joined || identity.NodeId != EtcdIds.Node(source.Log.NodeId).Value || begin < source.Known || begin > source.Log.LastIndex)
+                return null;
+            string? backup = EtcdOrigin.BackupOf(source);
+            if (!areLater || (backup is null && begin == source.Log.LastIndex))
+                return EtcdOrigin.Of(dataDirectory, backup, null);
+            return backup is null ? null : throw new IOException(
+                $"{DataLayout.Member(dataDirectory)} holds a restored backup that was written after {store} was made, or was copied later. To "
+                    + $"serve the backup, move {store} out of {dataDirectory}; to keep what was served until now, run raftkv discard-etcd --force.");
+        }
+    }
+
+    // Whether the database was modified after the takeover. Copying a directory resets the file times, one folder after another. So the times are
+    // trusted only if the takeover time lies between those of the store's files. Otherwise CopyTime is allowed as a margin.
+    private static bool AreLater(string database, string store, DateTime takenOver)
+    {
+        DateTime[] times = [.. Directory.GetFiles(store, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];
+        bool areTrue = times.Any(time => time < takenOver) && times.Any(time => time > takenOver);
+        return File.GetLastWriteTimeUtc(database) - takenOver > (areTrue ? TimeSpan.Zero : CopyTime);
+    }
+
+    // Returns the index just before the first entry of the store's log, or null if the first segment is gone.
+    private static ulong? LogBegin(string store)
+    {
+        const string FirstSegment = "0000000000000000001.wal";
+        using IStorageDirectory? log = OsDirectory.OpenExisting(Path.Combine(store, "wal"));
+        try
+        {
+            WalRecordInfo? first = log?.Exists(FirstSegment) == true
+                ? WalInspector.Records(log, FirstSegment).FirstOrDefault(record => record.Type is "Entry" or "Release")
+                : null;
+            return first is null ? null : (ulong)(first.Type == "Entry" ? first.Index - 1 : first.Index);
+        }
+        catch (Storage.StorageCorruptException)
+        {
+            return null;        // The member repairs its log from the other members.
+        }
+    }
+}

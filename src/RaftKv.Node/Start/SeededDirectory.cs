@@ -1,0 +1,101 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Raft.Membership;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Node.Start;
+
+/// <summary>
+/// Creates a member's directory from existing state, so that each group's log begins after that group's state. Writing the identity is the commit
+/// point. Before it, the directory has no member, and a new call starts over.
+/// </summary>
+internal static class SeededDirectory
+{
+    // Marks a directory without an identity as the remains of an interrupted call. It lists the groups that may have files, one ID per line.
+    private const string MarkName = DirectoryEntries.BootstrapMark;
+
+    private static readonly string[] Harmless = [DirectoryEntries.Lock, MarkName, IdentityFile.TemporaryName];
+
+    /// <summary>Creates the directory's content.</summary>
+    /// <param name="directory">The directory, locked.</param>
+    /// <param name="options">The options of the member that will own it.</param>
+    /// <param name="groups">The initial groups, without duplicates.</param>
+    /// <exception cref="RaftKvException">The directory contains something that must not be overwritten.</exception>
+    public static void Make(DataDirectory directory, RaftNodeOptions options, IReadOnlyCollection<FoundedGroup> groups)
+    {
+        IStorageDirectory root = directory.Root;
+        if (IdentityFile.Read(root) is { } found)
+            throw Occupied($"The directory {root.Path} already belongs to node {found.NodeId} of cluster {found.ClusterId}.");
+        Configuration[] configurations =
+        [
+            .. groups.Select(group => InitialConfiguration.Of(group, options)),
+        ];
+        directory.FindLog(options);
+        // The log is created here and moved afterwards, so that an interrupted call leaves nothing elsewhere.
+        using IStorageDirectory files = root.OpenDirectory(LogDirectory.InnerName);
+        ClearWay(directory, files, groups);
+        using (WriteAheadLog log = WriteAheadLog.Open(files, new WalOptions()))
+        {
+            foreach ((FoundedGroup group, Configuration configuration) in groups.Zip(configurations))
+            {
+                using IStorageDirectory state = directory.OpenStore(group.Group);
+                NewClusterLog start = new EntryStore(log, group.Group, configuration).NewClusterLog;
+                start.BeginAfter(group.PlaceState(state));
+                if (group.Follows?.Invoke() is { } former)
+                    start.GoOn(former);
+            }
+        }
+        NodeIdentity identity = directory.Claim(options);
+        root.Delete(MarkName);
+        root.Flush();
+        directory.PlaceLog(identity, new WalOptions());
+    }
+
+    /// <summary>Rejects a directory whose creation failed or was interrupted, because a member would start there without its state.</summary>
+    /// <exception cref="RaftKvException">The directory is unfinished.</exception>
+    public static void RequireFinished(IStorageDirectory root)
+    {
+        if (root.Exists(MarkName) && !root.Exists(IdentityFile.Name))
+            throw Occupied($"A restore into {root.Path} has failed or was interrupted. Repeat it, or delete the directory to start empty.");
+    }
+
+    // Deletes only what an interrupted call has left, and writes the marker for this call.
+    private static void ClearWay(DataDirectory directory, IStorageDirectory files, IReadOnlyCollection<FoundedGroup> groups)
+    {
+        IStorageDirectory root = directory.Root;
+        if (root.Exists(MarkName))
+        {
+            DataDirectory.Empty(files);
+            foreach (GroupId group in Marked(root))
+                directory.DeleteStore(group);
+            root.Delete(MarkName);
+        }
+        if (root.List().Except(Harmless).Any() || files.List().Count > 0 || groups.Any(group => directory.HoldsStore(group.Group)))
+            throw Occupied($"The directory {root.Path} is not empty.");
+        using (IStorageFile mark = root.Create(MarkName))
+        {
+            mark.Write(0, Encoding.ASCII.GetBytes(string.Concat(groups.Select(group => $"{group.Group}\n"))));
+            mark.Flush();
+        }
+        root.Flush();
+    }
+
+    // No state is placed before the marker is durable, so an incomplete last line can be ignored.
+    private static IEnumerable<GroupId> Marked(IStorageDirectory root)
+    {
+        using IStorageFile mark = root.Open(MarkName);
+        byte[] bytes = new byte[mark.Length];
+        mark.ReadExactly(0, bytes);
+        foreach (string line in Encoding.ASCII.GetString(bytes).Split('\n')[..^1])
+        {
+            if (long.TryParse(line, NumberStyles.None, CultureInfo.InvariantCulture, out long group))
+                yield return new GroupId(group);
+        }
+    }
+
+    private static RaftKvException Occupied(string message) =>
+        new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
+}

@@ -1,0 +1,31 @@
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>The indexes of the MVCC store's values among the meta page's marks.</summary>
+internal static class MvccMetaField
+{
+    /// <summary>The newest revision minus 1, so that a new file has revision 1.</summary>
+    public const int Revision = 0;
+
+    public const int CompactedRevision = 1;
+
+    /// <summary>The revision up to which compacted versions have been physically removed.</summary>
+    public const int SweptRevision = 2;
+
+    public const int AppliedTerm = 4;
+    public const int AppliedIndex = 5;
+
+    /// <summary>The target revision of the running sweep. No sweep is running unless this exceeds <see cref="SweptRevision"/>.</summary>
+    public const int SweepTop = 7;
+
+    /// <summary>The revision that the sweep has reached. The sweep of format 2 runs from newer to older revisions.</summary>
+    public const int SweepSeen = 8;
+
+    /// <summary>The order that the sweep has reached within that revision.</summary>
+    public const int SweepSeenOrder = 9;
+
+    /// <summary>How many changes carry a version that they replaced.</summary>
+    public const int Carried = 10;
+
+    /// <summary>The generation that receives new waiting versions; see <see cref="BufferedVersions"/>.</summary>
+    public const int Generation = 11;
+}

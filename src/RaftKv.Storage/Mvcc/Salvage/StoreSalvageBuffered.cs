@@ -1,0 +1,103 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Finds the waiting versions in a damaged file. If it cannot tell whether a key has a waiting version, the key is lost, because its leaf may be
+/// stale.
+/// </summary>
+internal sealed unsafe class StoreSalvageBuffered(StoreSalvageWalk walk, MetaPage meta)
+{
+    // A small cache is enough, because keys are requested in order, so each page is needed only for a while.
+    private const int PagesKept = 1024;
+
+    private readonly Loaded[] _loaded = new Loaded[PagesKept];
+
+    // A cached page. Its bytes are null if it is unreadable.
+    private readonly record struct Loaded(uint Page, byte[]? Bytes, string Reason);
+
+    /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
+    public bool TryTakeNewest(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
+    {
+        if (!TryFind(meta.Trees[MvccTree.WaitingKeys].Root, key, key, out byte[]? generation)
+            || (generation is null && !TryFind(meta.Trees[MvccTree.EarlyWaitingKeys].Root, key, key, out generation)))
+            return false;
+        if (generation is null)
+            return true;
+        if (!TryFind(meta.Trees[MvccTree.BufferedVersions].Root, [.. generation, .. key], key, out byte[]? waiting))
+            return false;
+        Invariant.Check(waiting is not null);
+        version = waiting;
+        return true;
+    }
+
+    /// <summary>Copies the keys whose leaves are lost but whose waiting versions are readable.</summary>
+    /// <param name="file">The damaged file.</param>
+    /// <param name="meta">The checkpoint.</param>
+    /// <param name="losses">The losses so far. Recovered keys are subtracted from them.</param>
+    /// <param name="copy">The copy, which has all other keys.</param>
+    public static void Rescue(PageFile file, MetaPage meta, List<StoreSalvageLoss> losses, StoreSalvageCopy copy)
+    {
+        // Discard this walk's losses, because they are already reported.
+        var walk = new StoreSalvageWalk(file, []);
+        var waiting = new StoreSalvageBuffered(walk, meta);
+        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.WaitingKeys], Rescue);
+        walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.EarlyWaitingKeys], Rescue);
+
+        void Rescue(ReadOnlySpan<byte> key, ReadOnlySpan<byte> generation, byte[]? run)
+        {
+            int at = Find(losses, key);
+            ReadOnlySpan<byte> version = default;
+            if (at < 0 || copy.HasKey(key) || !waiting.TryTakeNewest(key, ref version))
+                return;
+            copy.PutKey(key, version, null);
+            losses[at] = losses[at] with { Entries = losses[at].Entries - 1 };
+            if (losses[at].Entries == 0)
+                losses.RemoveAt(at);
+        }
+    }
+
+    private static int Find(List<StoreSalvageLoss> losses, ReadOnlySpan<byte> key)
+    {
+        for (int i = 0; i < losses.Count; i++)
+        {
+            if (Contains(losses[i], key))
+                return i;
+        }
+        return -1;
+    }
+
+    private static bool Contains(StoreSalvageLoss loss, ReadOnlySpan<byte> key)
+        => loss.Part == StoreSalvagePart.Keys && key.SequenceCompareTo(loss.FirstKey.Span) >= 0
+            && (loss.EndKey.IsEmpty || key.SequenceCompareTo(loss.EndKey.Span) < 0);
+
+    // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
+    private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
+    {
+        value = null;
+        for (int level = -1; !pointer.IsNone;)
+        {
+            ref Loaded loaded = ref _loaded[pointer.Page % PagesKept];
+            if (loaded.Page != pointer.Page)
+                loaded = new Loaded(pointer.Page, walk.TryLoad(pointer, level, out string reason), reason);
+            if (loaded.Bytes is null)
+            {
+                walk.LoseKey(pointer.Page, userKey, loaded.Reason);
+                return false;
+            }
+            fixed (byte* at = loaded.Bytes)
+            {
+                var page = new NodePage(at);
+                if (page.IsLeaf)
+                {
+                    int index = page.LowerBound(key, walk.File, out bool found);
+                    value = found ? page.Value(index).ToArray() : null;
+                    return true;
+                }
+                level = page.Level - 1;
+                pointer = page.Child(page.FindChild(key, walk.File));
+            }
+        }
+        return true;
+    }
+}

@@ -1,0 +1,113 @@
+using System.Buffers.Binary;
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// Buffers keys' newest versions outside their leaves, so that several puts share one copy of a leaf. One tree lists the keys, and another stores the
+/// versions. Only the writer uses this class.
+/// </summary>
+/// <remarks>
+/// <para>The versions written between roughly two checkpoints form a generation, which is stored contiguously in key order. Its pages are built in
+/// memory and written about once. They are dropped together after <see cref="BufferedVersionMerger"/> has completed a full round.</para>
+/// <para>The version in such a key's leaf is stale and is never read. The change that replaced it has a copy. Neither the stale nor the waiting
+/// version may use an overflow run, because the run would have two owners.</para>
+/// </remarks>
+internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
+{
+    // The limit on a key's length as encoded for the history tree. That form is longer than the key used here, so a version that fits a history cell
+    // also fits here.
+    private const int KeyBytesMax = 256;
+
+    // A generation is at least the cache size divided by this. Many small generations would make merging read many pages.
+    private const int GenerationShareMin = 16;
+
+    private const double EntriesSmoothing = 1.0 / 64;
+
+    // The cache size required per entry of the WaitingKeys tree. An entry takes about 40 bytes, and every checkpoint writes the whole tree.
+    private const int CacheBytesPerLateKey = 384;
+
+    private readonly long _leafBytesMax = options.SettledBytesMax ?? options.DirtyBytesMax;
+    private double _entriesPerLeaf;
+    private long _began;                // the transaction that began the current generation
+    private long _bytes = long.MaxValue;    // the current generation's size; starts full, so that the previous run's generation is closed
+
+    /// <summary>The most entries in <see cref="MvccTree.WaitingKeys"/>. Its pages change constantly, so they must stay in memory.</summary>
+    public long LateKeysMax { get; set; } = options.CacheBytes / CacheBytesPerLateKey;
+
+    /// <summary>Estimates the number of leaves for a number of keys. Returns 0 until a leaf has been sampled.</summary>
+    public long Leaves(long keys) => _entriesPerLeaf == 0 ? 0 : (long)(keys / _entriesPerLeaf);
+
+    /// <summary>Whether all leaves fit in memory, so that no version needs to wait.</summary>
+    public bool FitsMemory(long keys) => _entriesPerLeaf > 0 && Leaves(keys) * store.PageSizeBytes <= _leafBytesMax;
+
+    /// <summary>Adds a sample to the moving average of entries per leaf.</summary>
+    public void NoteLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * EntriesSmoothing;
+
+    /// <summary>
+    /// Whether an inline version that replaces a leaf's version should wait. It should not if the next checkpoint will write the leaf anyway.
+    /// </summary>
+    /// <param name="transaction">The transaction, within a change.</param>
+    /// <param name="key">A key that has no waiting version.</param>
+    /// <param name="replaced">The key's version in the leaf.</param>
+    public bool MayTake(TreeTransaction transaction, ReadOnlySpan<byte> key, out ReadOnlySpan<byte> replaced)
+    {
+        replaced = default;
+        TreeRoot keys = transaction.Trees[MvccTree.Keys];
+        if (MetaPage.VersionOf(transaction.Marks) < StoreFormat.Waiting || keys.Root.IsNone || FitsMemory(keys.Count)
+            || HistoryKey.Length(key.Length) > Math.Min(KeyBytesMax, TreeLimits.InlineKeyBytesMax(store.PageSizeBytes)))
+            return false;
+        NodePage leaf = TreeReader.Leaf(transaction.Reader, keys.Root, key);
+        NoteLeaf(leaf.Count);
+        if (leaf.Transaction > store.Pages.FrozenTransaction || FitsMemory(keys.Count))
+            return false;
+        int index = leaf.LowerBound(key, store.File, out bool found);
+        if (!found || (leaf.ValueInfo(index) & NodePage.RunFlag) != 0)
+            return false;
+        replaced = leaf.Value(index);
+        transaction.NotePageRead();
+        return true;
+    }
+
+    /// <summary>Stores a key's newest version as a waiting version.</summary>
+    public void Put(TreeTransaction transaction, ReadOnlySpan<byte> key, ReadOnlySpan<byte> version)
+    {
+        Span<byte> place = stackalloc byte[BufferedVersion.GenerationBytes + key.Length];
+        BinaryPrimitives.WriteUInt32BigEndian(place, Generation(transaction));
+        key.CopyTo(place[BufferedVersion.GenerationBytes..]);
+        store.Writer.Put(transaction, MvccTree.BufferedVersions, place, version, isRun: false);
+        store.Writer.Put(transaction, MvccTree.WaitingKeys, key, place[..BufferedVersion.GenerationBytes], isRun: false);
+        _bytes += place.Length + version.Length;
+    }
+
+    /// <summary>Removes a range of keys from the lists of waiting keys, because their versions were merged or the keys are being deleted.</summary>
+    public void Forget(TreeTransaction transaction, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        Forget(transaction, MvccTree.WaitingKeys, from, to);
+        Forget(transaction, MvccTree.EarlyWaitingKeys, from, to);
+    }
+
+    /// <summary>Removes a range of keys from one of the two lists of waiting keys.</summary>
+    public void Forget(TreeTransaction transaction, int tree, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        PagePointer root = transaction.Trees[tree].Root;
+        // Check first, because even an empty delete copies pages.
+        if (!root.IsNone && TreeReader.Rank(transaction.Reader, root, to) > TreeReader.Rank(transaction.Reader, root, from))
+            store.Writer.DeleteRange(transaction, tree, from, to, isOpen: false);
+    }
+
+    // Returns the generation for a new version. It starts a new generation after a checkpoint, if the current one is large enough, because changing
+    // checkpointed pages would copy them.
+    private uint Generation(TreeTransaction transaction)
+    {
+        ref long generation = ref transaction.Marks[MvccMetaField.Generation];
+        if (store.Pages.FrozenTransaction >= _began && _bytes >= options.CacheBytes / GenerationShareMin)
+        {
+            generation++;
+            _began = transaction.Number;
+            _bytes = 0;
+        }
+        return (uint)generation;
+    }
+}

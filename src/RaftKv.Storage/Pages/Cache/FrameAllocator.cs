@@ -1,0 +1,162 @@
+namespace RaftKv.Storage.Pages;
+
+/// <summary>
+/// Supplies frames from the <see cref="FramePool"/>. When the budget is used up, it evicts clean pages that were not used recently (second chance).
+/// Callers hold the cache's lock, except for <see cref="Take"/>, which acquires it.
+/// </summary>
+/// <remarks>
+/// Running accesses may still read an unlinked frame, so some frames are evicted in advance. Dirty frames are never evicted. The budget, which
+/// includes the page table, is never exceeded: an access waits for older accesses, and the oldest can use a reserve.
+/// </remarks>
+internal sealed unsafe class FrameAllocator : IDisposable
+{
+    private const int EvictionBatch = 64;
+    private const int SpinsBeforeSleep = 256;
+
+    private const string InHand = "is in use by running operations";
+
+    private static readonly TimeSpan WaitMax = TimeSpan.FromSeconds(30);
+
+    private readonly Lock _lock;
+    private readonly string _fileName;
+    private readonly ReaderRegistry _readers;
+    private readonly PageTable _table;
+    private readonly FramePool _frames;
+    private readonly int _spareMin;
+    private uint _hand;
+    private int _withoutEviction;
+    private bool _disposed;
+
+    public FrameAllocator(Lock cacheLock, PageFile file, ReaderRegistry readers, PageTable table, long budgetBytes)
+    {
+        _lock = cacheLock;
+        _fileName = file.Name;
+        _readers = readers;
+        _table = table;
+        _frames = new FramePool(readers, table, file.PageSizeBytes, budgetBytes);
+        _spareMin = (int)Math.Min(2 * EvictionBatch, _frames.Budget / 8);
+    }
+
+    /// <summary>The limit on dirty pages, three quarters of the page budget. More would leave too little room for reads.</summary>
+    public long DirtyPagesMax => _frames.PagesMax - _frames.PagesMax / 4 - _spareMin;
+
+    /// <summary>Bytes of native memory in use.</summary>
+    public long Bytes => _frames.Bytes;
+
+    /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
+    /// <remarks>
+    /// The oldest access never waits and may use the reserve, so one access can always make progress. The wait has a time limit, because that
+    /// access's thread may be stuck in a read or in its caller's code.
+    /// </remarks>
+    public long Take(ReaderSlot reader)
+    {
+        long? since = null;
+        for (SpinWait wait = default; ; wait.SpinOnce(SpinsBeforeSleep))
+        {
+            lock (_lock)
+            {
+                if (TryTake(reader, out long frame))
+                    return frame;
+            }
+            // Measure the time instead of counting sleeps, because the shortest sleep on Windows takes 15.6 ms.
+            since ??= TimeProvider.System.GetTimestamp();
+            if (TimeProvider.System.GetElapsedTime(since.Value) >= WaitMax)
+                throw NoMemory("was held by operations that take more than half a minute");
+        }
+    }
+
+    /// <summary>Takes a frame if that is possible without waiting.</summary>
+    public bool TryTake(ReaderSlot reader, out long frame)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        MakeSpare();
+        if (_frames.Ready > 1)
+            _ = _frames.TryFeedTable();
+        frame = 0;
+        if (_frames.Ready <= 0 && !_readers.IsOldestAccess(reader))
+            return false;
+        return _frames.TryTake(out frame) ? true : throw NoMemory(InHand);
+    }
+
+    /// <summary>Frees a frame that no reader can access.</summary>
+    public void Free(long frame) => _frames.Free(frame);
+
+    /// <summary>Queues a frame that was just unlinked, to be freed after the current accesses end.</summary>
+    public void Retire(long frame) => _frames.Retire(frame);
+
+    /// <summary>
+    /// Returns the page table entry for a page that is about to get a frame. If there is no memory for the entry, frees the frame and throws.
+    /// </summary>
+    public PageEntry* Entry(uint page, long frame)
+    {
+        if (_frames.TryFeedTable())
+            return _table.Add(page);
+        _frames.Free(frame);
+        throw NoMemory(InHand);
+    }
+
+    private StorageBusyException NoMemory(string why)
+        => new($"{_fileName}: the whole page cache of {_frames.Bytes} bytes {why}; request less data at once, or raise CacheBytes.");
+
+    // Evicts frames in advance, because an evicted frame is reusable only after the current accesses end.
+    private void MakeSpare()
+    {
+        if (_frames.Ready >= _spareMin)
+            return;
+        // If nothing is evictable, back off. Otherwise the clock hand would make a full turn for every frame.
+        if (_frames.Spare < 2 * _spareMin && --_withoutEviction < 0)
+        {
+            _withoutEviction = Evict() > 0 ? 0 : EvictionBatch;
+            _readers.Advance();     // so that new accesses do not delay the reuse of these frames
+        }
+        _frames.FreeRetired();
+    }
+
+    private int Evict()
+    {
+        uint leaves = _table.LeafEnd;
+        int evicted = 0;
+        for (ulong seen = 0; seen < 2UL * leaves && evicted < EvictionBatch;)
+        {
+            if (_hand >= leaves)
+                _hand = 0;
+            PageEntry* entries = _table.Leaf(_hand);
+            uint passed = 1;
+            if (entries == null)
+                passed = _table.AbsentFrom(_hand);
+            else if (!EvictFrom(entries, ref evicted))
+                _frames.RetirePiece(_table.Remove(_hand));
+            _hand += passed;
+            seen += passed;
+        }
+        return evicted;
+    }
+
+    // Evicts pages from one leaf of the page table. Returns true if any of the leaf's entries is still needed.
+    private bool EvictFrom(PageEntry* entries, ref int evicted)
+    {
+        bool isUsed = false;
+        for (int i = 0; i < PageTable.LeafPages; i++)
+        {
+            PageEntry* entry = entries + i;
+            if (entry->Frame != 0 && entry->Dirty == 0)
+            {
+                if (entry->Referenced == 0)
+                {
+                    _frames.Retire(entry->Frame);
+                    Volatile.Write(ref entry->Frame, 0);
+                    evicted++;
+                }
+                entry->Referenced = 0;
+            }
+            isUsed |= entry->Frame != 0 || (entry->Written | entry->Dirty | entry->Unsealed) != 0;
+        }
+        return isUsed;
+    }
+
+    public void Dispose()
+    {
+        _disposed = true;
+        _frames.Dispose();
+    }
+}

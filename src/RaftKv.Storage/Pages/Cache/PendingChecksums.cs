@@ -1,0 +1,147 @@
+namespace RaftKv.Storage.Pages;
+
+/// <summary>
+/// Keeps the checksums of pages that were written after the pointers to them were created, until every such pointer has the checksum. Filling in a
+/// page's child checksums is called sealing.
+/// </summary>
+internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, FrameAllocator frames, DirtyPages dirty, int pageSizeBytes)
+{
+    private const byte WrittenNow = 1;
+    private const byte WrittenBefore = 2;
+
+    /// <summary>Returns the checksum for a pointer, even if its page was written after the pointer was created. Within an access.</summary>
+    public uint ChecksumOf(PagePointer pointer)
+    {
+        if (pointer.Checksum != 0)
+            return pointer.Checksum;
+        PageEntry* entry = table.Find(pointer.Page);
+        return entry != null && Volatile.Read(ref entry->Written) != 0 ? entry->Checksum : 0;
+    }
+
+    /// <summary>Whether a checkpoint has to write the page. Within an access.</summary>
+    public bool NeedsWriting(uint page)
+    {
+        PageEntry* entry = table.Find(page);
+        return entry != null && (Volatile.Read(ref entry->Dirty) != 0 || Volatile.Read(ref entry->Unsealed) != 0);
+    }
+
+    /// <summary>Records that a page's current bytes are in the file, possibly without the checksums of its unwritten children.</summary>
+    public void MarkSpilled(uint page, uint checksum)
+        => Mark(page, checksum, isSealed: new NodePage((byte*)table.Find(page)->Frame).IsLeaf);
+
+    /// <summary>Like <see cref="MarkSpilled"/>, for a background write. It does nothing if the page was changed in the meantime.</summary>
+    public void MarkAhead(uint page, uint checksum)
+    {
+        lock (cacheLock)
+        {
+            if (table.Find(page)->Dirty == PageEntry.BeingWritten)
+                MarkSpilled(page, checksum);
+        }
+    }
+
+    /// <summary>Records that the page's current bytes are in the file.</summary>
+    public void MarkWritten(uint page, uint checksum) => Mark(page, checksum, isSealed: true);
+
+    private void Mark(uint page, uint checksum, bool isSealed)
+    {
+        lock (cacheLock)
+        {
+            PageEntry* entry = table.Find(page);
+            // NeedsWriting and ChecksumOf read these fields without the lock, so write each flag after the data that it guards.
+            entry->Checksum = checksum;
+            Volatile.Write(ref entry->Unsealed, (byte)(isSealed ? 0 : 1));
+            Volatile.Write(ref entry->Written, WrittenNow);
+            if (entry->Dirty == 0)
+                return;
+            Volatile.Write(ref entry->Dirty, 0);
+            dirty.Remove();
+        }
+    }
+
+    /// <summary>
+    /// Replaces a cached page with a copy that has its children's checksums. After a checkpoint, none of its pages therefore depends on the checksums
+    /// kept here.
+    /// </summary>
+    /// <param name="page">The page, which is dirty.</param>
+    /// <param name="with">Its bytes with the checksums.</param>
+    /// <param name="reader">The reader whose access this call runs in.</param>
+    public void Reseal(uint page, NodePage with, ReaderSlot reader)
+    {
+        long frame = frames.Take(reader);
+        Buffer.MemoryCopy(with.At, (void*)frame, pageSizeBytes, pageSizeBytes);
+        lock (cacheLock)
+        {
+            PageEntry* entry = table.Find(page);
+            frames.Retire(entry->Frame);
+            Volatile.Write(ref entry->Frame, frame);
+        }
+    }
+
+    /// <summary>
+    /// Fills in the checksums of children that were written before the last checkpoint ended, in a page that is still private. It is needed while the
+    /// next checkpoint is running; see <see cref="Age"/>.
+    /// </summary>
+    public void Seal(NodePage page)
+    {
+        if (page.IsLeaf)
+            return;
+        lock (cacheLock)
+        {
+            for (int i = 0; i < page.Count; i++)
+            {
+                PagePointer child = page.Child(i);
+                PageEntry* entry = child.Checksum == 0 ? table.Find(child.Page) : null;
+                if (entry != null && entry->Written == WrittenBefore && (entry->Unsealed | entry->Dirty) == 0)
+                    page.SetChild(i, child with { Checksum = entry->Checksum });
+            }
+        }
+    }
+
+    /// <summary>Seals the given new pages of a transaction, if they are in memory. Writer only, within an access.</summary>
+    public void Seal(List<uint> made)
+    {
+        foreach (uint page in made)
+        {
+            PageEntry* entry = table.Find(page);
+            if (entry != null && entry->Frame != 0)
+                Seal(new NodePage((byte*)entry->Frame));
+        }
+    }
+
+    /// <summary>
+    /// Discards checksums that are no longer needed, a few page table leaves at a time. Call it between transactions, after a checkpoint.
+    /// </summary>
+    /// <param name="leaf">The first leaf to process. Receives the leaf to continue from.</param>
+    /// <param name="leaves">How many leaves to look at.</param>
+    /// <param name="forgets">Whether checksums may be discarded, which requires that no open reader is older than the checkpoint.</param>
+    /// <param name="roots">The checkpoint's root pages. Their pointers are not stored in a page, and are never sealed.</param>
+    /// <returns>Whether more leaves remain.</returns>
+    /// <remarks>
+    /// <para>A page's checksum can be discarded once no pointer to the page has checksum 0. Suppose the page was written before checkpoint n ended. A
+    /// parent committed before checkpoint n + 1 begins is either sealed by that checkpoint (<see cref="Reseal"/>), or was already replaced and is
+    /// reachable only by older readers. A parent committed during checkpoint n + 1 may be a copy of an unsealed page, so the commit seals it
+    /// (<see cref="Seal(NodePage)"/>).</para>
+    /// <para>A page that was spilled without its children's checksums will be written again, so its checksum is kept until then.</para>
+    /// </remarks>
+    public bool Age(ref uint leaf, uint leaves, bool forgets, ReadOnlySpan<uint> roots)
+    {
+        lock (cacheLock)
+        {
+            uint end = Math.Min(table.LeafEnd, leaf + leaves);
+            for (; leaf < end; leaf++)
+            {
+                PageEntry* entries = table.Leaf(leaf);
+                for (uint i = 0; entries != null && i < PageTable.LeafPages; i++)
+                {
+                    PageEntry* entry = entries + i;
+                    if (entry->Written == WrittenNow)
+                        entry->Written = WrittenBefore;
+                    else if (entry->Written != 0 && forgets && (entry->Unsealed | entry->Dirty) == 0
+                        && !roots.Contains(leaf * PageTable.LeafPages + i))
+                        entry->Written = 0;
+                }
+            }
+            return leaf < table.LeafEnd;
+        }
+    }
+}

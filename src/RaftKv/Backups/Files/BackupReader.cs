@@ -1,0 +1,112 @@
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Backups;
+
+/// <summary>Reads files from a backup target for a restore, and retries what fails. The methods block the calling thread.</summary>
+internal sealed class BackupReader
+{
+    /// <summary>How many files are read in parallel. Each holds <see cref="Download.AheadBytesMax"/> and the buffer of its stream.</summary>
+    public const int FilesAheadMax = 32;
+
+    private readonly IBackupTarget _target;
+    private readonly BackupThreads _threads;
+    private readonly TargetRetry _retry;
+    private readonly CancellationToken _cancellation;
+
+    /// <param name="target">The backup target.</param>
+    /// <param name="time">Selects the scheduler for threads and pauses.</param>
+    /// <param name="reporter">Receives progress and retries. May be null.</param>
+    /// <param name="cancellationToken">Cancels each wait, even if the target ignores the token.</param>
+    public BackupReader(IBackupTarget target, TimeProvider time, RestoreReporter? reporter, CancellationToken cancellationToken)
+        : this(target, time, TimeoutClockOf(target, time), reporter, cancellationToken)
+    {
+    }
+
+    /// <summary>Lets a test choose the clock of each <see cref="TargetAttempt"/>.</summary>
+    public BackupReader(
+        IBackupTarget target, TimeProvider time, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
+    {
+        (_target, _threads, Reporter, _cancellation) = (target, new BackupThreads(time), reporter, cancellationToken);
+        _retry = new TargetRetry(_threads, reporter, timeoutClock);
+    }
+
+    public RestoreReporter? Reporter { get; }
+
+    public static IBackupTarget TargetOf(string? folder, IBackupTarget? target) =>
+        target ?? (BucketUrl.Is(folder)
+            ? BucketUrl.Open(folder)
+            : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
+
+    public IReadOnlyList<string> List() => _retry.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
+
+    /// <summary>Copies any file as it is.</summary>
+    public void Copy(string name, Stream destination)
+    {
+        using Download download = new(_target, name, _retry, _cancellation);
+        foreach (ReadOnlyMemory<byte> piece in download.Pieces())
+            destination.Write(piece.Span);
+    }
+
+    /// <inheritdoc cref="BackupFrames.Read"/>
+    public IEnumerable<ReadOnlyMemory<byte>> Read(BackupName name)
+    {
+        using Download download = new(_target, name, _retry, _cancellation);
+        foreach (ReadOnlyMemory<byte> piece in Verified(name, download))
+            yield return piece;
+    }
+
+    /// <summary>Returns the files in order, and reads the following ones in parallel. Read each content before you request the next file.</summary>
+    public IEnumerable<(BackupName Name, IEnumerable<ReadOnlyMemory<byte>> Content)> ReadAll(IReadOnlyList<BackupName> names)
+    {
+        using CancellationTokenSource abandon = CancellationTokenSource.CreateLinkedTokenSource(_cancellation);
+        Queue<(Download Download, Task Ahead)> window = new();
+        try
+        {
+            for (int at = 0; at < names.Count; at++)
+            {
+                while (window.Count < Math.Min(FilesAheadMax, names.Count - at))
+                    window.Enqueue(Start(new Download(_target, names[at + window.Count], _retry, abandon.Token)));
+                yield return (names[at], Verified(names[at], window.Peek().Download));
+                Close(window.Dequeue());
+            }
+        }
+        finally
+        {
+            abandon.Cancel();
+            while (window.TryDequeue(out (Download, Task) unread))
+                Close(unread);
+        }
+    }
+
+    /// <summary>Describes the target for messages.</summary>
+    public override string ToString() => _target.ToString() ?? "the target";
+
+    // A simulation has only one thread, so it cannot abandon a call. A folder's calls cannot be cancelled, and a retry would block in the same way.
+    private static TimeProvider? TimeoutClockOf(IBackupTarget target, TimeProvider time) =>
+        Scheduler.Of(time) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
+
+    // Does not wait for the thread, which may hang in the target.
+    private static void Close((Download Download, Task Ahead) file) =>
+        _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+
+    private static IEnumerable<ReadOnlyMemory<byte>> Verified(BackupName name, Download download)
+    {
+        using IEnumerator<ReadOnlyMemory<byte>> pieces = download.Pieces().GetEnumerator();
+        using PieceStream file = new(pieces);
+        foreach (ReadOnlyMemory<byte> piece in BackupFrames.Read(name, file))
+            yield return piece;
+    }
+
+    private IReadOnlyList<string> ListOnce()
+    {
+        using TargetAttempt attempt = _retry.Begin(_cancellation);
+        return attempt.List(_target);
+    }
+
+    // Each download gets its own thread, because a target may block.
+    private (Download, Task) Start(Download download) => (download, _threads.Run(() =>
+    {
+        download.ReadAhead();
+        return Task.CompletedTask;
+    }));
+}

@@ -1,0 +1,27 @@
+using System.Globalization;
+
+namespace RaftKv.Backups;
+
+/// <summary>The parsed name of an empty marker file, which declares that one backup history replaces another (docs/format.md).</summary>
+/// <param name="History">The history that wrote the marker.</param>
+/// <param name="Predecessor">The replaced history.</param>
+/// <param name="Head">
+/// The ID of the predecessor's last file at that time. A later file shows that both clusters are in use, and voids the marker.
+/// </param>
+/// <param name="SharedRevision">Revisions above this one may mean different writes in the two histories.</param>
+internal sealed record HistoryReplacement(ulong History, ulong Predecessor, long Head, long SharedRevision)
+{
+    private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
+
+    /// <summary>Returns null if the name is not that of a succession file.</summary>
+    public static HistoryReplacement? Parse(string name) => name.Split('-', '.') is [var own, var other, var file, var revision, "follows"]
+        && ulong.TryParse(own, NumberStyles.AllowHexSpecifier, Plain, out ulong history)
+        && ulong.TryParse(other, NumberStyles.AllowHexSpecifier, Plain, out ulong predecessor)
+        && long.TryParse(file, NumberStyles.AllowHexSpecifier, Plain, out long head)
+        && long.TryParse(revision, NumberStyles.None, Plain, out long shared)
+        && new HistoryReplacement(history, predecessor, head, shared) is var read && read.ToString() == name
+            ? read
+            : null;
+
+    public override string ToString() => string.Create(Plain, $"{History:x16}-{Predecessor:x16}-{Head:x12}-{SharedRevision}.follows");
+}

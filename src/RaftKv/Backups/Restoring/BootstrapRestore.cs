@@ -1,0 +1,269 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Diagnostics;
+using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>
+/// Delays the opening of a new cluster's member until the backup is restored. The cluster is bootstrapped empty, as usual. The leader chooses the
+/// state, builds it in a scratch directory, and replicates it through the log (<see cref="BackupLoader"/>). After a failover, the next leader resumes
+/// with the same state.
+/// </summary>
+internal sealed class BootstrapRestore(
+    IRaftNode node, KeyValueStateMachine machine, KeyValueStoreOptions options, CancellationToken cancellationToken)
+{
+    private const string ScratchFolder = "restore";
+    private const int PieceBytesMax = 1 << 20;
+
+    // Pipelining: one piece is being logged and one is being applied while the next is read.
+    private const int PiecesInFlightMax = 2;
+
+    // Room for the command's source, offset and length fields.
+    private const int CommandOverhead = 256;
+
+    private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
+
+    private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
+    private readonly BackupThreads _threads = new(node.Time);
+
+    /// <summary>
+    /// Completes when the member's store is usable. Waits only if the store is partly restored, or is empty with a restore configured.
+    /// </summary>
+    /// <exception cref="RaftKvException">This member is the leader and cannot restore the backup, or it has stopped.</exception>
+    public Task CompleteAsync()
+    {
+        if (IsPending(out _))
+            return _threads.Run(RunAsync);
+        // Do not warn in a restored cluster, which may keep the setting. Its revision is at least RevisionBump.
+        if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
+            BackupLog.RestoreIgnored(StoreLog.Of(options), node.Status.NodeId, revision);
+        return Task.CompletedTask;
+    }
+
+    private bool IsPending(out LoadProgress? progress)
+    {
+        machine.Readers.Enter();
+        try
+        {
+            using MvccReadTransaction view = machine.Store.BeginRead();
+            progress = LoadProgress.Decode(view.GetBlob(BlobNames.Load.Span));
+            if (progress is not null && progress.Revision != view.Revision)
+            {
+                throw BackupCatalog.Refusal(
+                    "A member without the setting Restore has written during the restore. "
+                    + "Set it on all members, and restart them with empty directories.");
+            }
+            return progress is not null || (options.Restore is not null && view.Revision == 1);
+        }
+        finally
+        {
+            machine.Readers.Leave();
+        }
+    }
+
+    private async Task RunAsync()
+    {
+        Tell("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
+        try
+        {
+            while (IsPending(out _))
+            {
+                if (node.Status.StopReason is { } stopped)
+                    throw stopped;
+                if (node.Status.Raft.Role == Role.Leader)
+                    await LeadAsync().InPlace();
+                await _threads.Pause(Pause, cancellationToken);
+            }
+        }
+        finally
+        {
+            using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
+            foreach (string name in scratch.List())
+                scratch.Delete(name);
+        }
+    }
+
+    private async Task LeadAsync()
+    {
+        try
+        {
+            await _threads.Wait(node.ReadBarrierAsync(cancellationToken));
+            if (!IsPending(out LoadProgress? progress))
+                return;
+            if (options.Restore is not { } restore)
+                throw BackupCatalog.Refusal(
+                    "The cluster is half restored. Set Restore to its previous value, or restart all members with empty directories.");
+            if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
+                await SendAsync(restore, progress).InPlace();
+            else if (!options.ActivatesFormats)
+                throw BackupCatalog.Refusal("Restore needs the newest format: bootstrap the cluster with ActivatesFormats enabled.");
+        }
+        catch (RaftKvException passing) when (passing.Error != RaftKvError.Storage)
+        {
+            // The error is transient. The next leader resumes from the last applied piece.
+        }
+        catch (Exception e) when (e is not (RaftKvException or OperationCanceledException))
+        {
+            // The target may be application code, so it can throw any exception.
+            throw BackupCatalog.Refusal($"The backup cannot be restored: {e.Message}", e);
+        }
+    }
+
+    private async Task SendAsync(RestoreOptions restore, LoadProgress? progress)
+    {
+        RestoreReporter reporter = new(_threads.Scheduler, Tell, Warn);
+        BackupReader place = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken);
+        BackupCatalog catalog = new(place);
+        RestorePlan plan = progress is null ? catalog.Choose(restore, options.TimeProvider.GetUtcNow()) : Resume(catalog, progress);
+        if (plan.Warning is { } warning)
+            Warn(warning);
+        Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
+        StoreMemory memory = options.DivideMemory();
+        using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
+        using MvccStore store = new StateBuilder(place, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
+        using (MvccWriteTransaction batch = store.BeginWrite())
+        {
+            RestoredState.Finish(batch);
+            batch.Compact(batch.Revision);
+            batch.Commit(store.Applied);
+        }
+        // A resumed restore must send the same bytes, even if the format was raised meanwhile.
+        bool hasTimes = progress is null ? node.Status.ActiveFormat.Machine >= MachineFormat.Sixth : progress.Source.Span.EndsWith(" times"u8);
+        byte[] source = Encoding.ASCII.GetBytes(
+            string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}{(hasTimes ? " times" : "")}"));
+        (long offset, long sent) = (0, progress?.Offset ?? 0);
+        using MvccReadTransaction view = store.BeginRead();
+        long revision = plan.Newest + StoreRecovery.RevisionBump;
+        Queue<(LoadCommand, Task)> inFlight = new();
+        Task sending = Task.CompletedTask;
+        Stream(view, revision, hasTimes, memory.AnswerBytes, bytes =>
+        {
+            // The job's thread blocks here until fewer pieces are in flight. A simulation cannot block, so there the pieces queue up.
+            for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
+            {
+                ReadOnlyMemory<byte> piece = bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at));
+                sending = EnqueueAsync(sending, inFlight, new(source, offset + at, piece.ToArray()));
+            }
+            offset += bytes.Length;
+            reporter.Progress(() => $"has sent {FindingText.Size(offset)} of the restored state to the cluster");
+            if (sending.IsCompleted)
+                sending.GetAwaiter().GetResult();
+        });
+        await sending.InPlace();
+        await ConfirmAsync(inFlight, left: 0).InPlace();
+        Tell($"has restored the backup; the cluster begins at revision {revision}");
+    }
+
+    private static RestorePlan Resume(BackupCatalog catalog, LoadProgress progress)
+    {
+        string[] source = Encoding.ASCII.GetString(progress.Source.Span).Split(' ');
+        return catalog.Resume(
+            BackupName.Parse(source[0])!, long.Parse(source[1], CultureInfo.InvariantCulture), long.Parse(source[2], CultureInfo.InvariantCulture));
+    }
+
+    // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset.
+    private void Stream(MvccReadTransaction view, long revision, bool hasTimes, long sortBytes, Action<ReadOnlyMemory<byte>> take)
+    {
+        BackupEntryWriter entries = new();
+        view.ReadVersions(
+            (in version) =>
+            {
+                if (!version.IsDeletion)
+                    entries.Version(version);
+                if (entries.Written.Length < _pieceBytes / 8 * 7)
+                    return;
+                take(entries.Written);
+                entries.Clear();
+            },
+            sortBytes);
+        entries.Record(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
+        take(entries.Written);
+        ClockTime? clock = hasTimes ? ClockRecord.Read(view).Reading.Time : null;
+        foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view), clock).Concat(StoreTables.Records(StoreTables.Of(view))))
+            take(table);
+        entries.Clear();
+        entries.End(revision);
+        take(entries.Written);
+    }
+
+    private async Task EnqueueAsync(Task previous, Queue<(LoadCommand, Task)> inFlight, LoadCommand piece)
+    {
+        await previous.InPlace();
+        await ConfirmAsync(inFlight, left: PiecesInFlightMax - 1).InPlace();
+        if (!IsApplied(piece, out _))
+            inFlight.Enqueue((piece, TryProposeAsync(piece)));
+    }
+
+    private async Task TryProposeAsync(LoadCommand piece)
+    {
+        try
+        {
+            await node.ProposeAsync(CommandCodec.Write(piece), cancellationToken).InPlace();
+        }
+        catch (RaftKvException)
+        {
+            // The load progress in the store shows whether the piece was applied. If the failure persists, the retry reports it.
+        }
+    }
+
+    // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
+    private async Task ConfirmAsync(Queue<(LoadCommand, Task)> inFlight, int left)
+    {
+        while (inFlight.Count > left)
+        {
+            (LoadCommand piece, Task proposal) = inFlight.Dequeue();
+            await _threads.Wait(proposal);
+            if (IsPast(piece))
+                continue;
+            await RetryAsync(piece).InPlace();
+            left = 0;
+        }
+    }
+
+    // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
+    private async Task RetryAsync(LoadCommand piece)
+    {
+        while (!IsPast(piece))
+        {
+            try
+            {
+                await _threads.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
+            }
+            catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
+            {
+                throw BackupCatalog.Refusal($"The backup cannot be restored: {full.Message}", full);
+            }
+            catch (RaftKvException) when (node.Status.StopReason is null)
+            {
+                await _threads.Pause(Pause, cancellationToken);
+                continue;
+            }
+            if (!IsPast(piece))
+                throw BackupCatalog.Refusal($"The store refuses the backup's bytes from {piece.Offset} on.");
+        }
+    }
+
+    private bool IsApplied(LoadCommand piece, out LoadProgress? progress) => !IsPending(out progress)
+        || (progress?.Offset >= piece.Offset + piece.Piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
+
+    // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
+    private bool IsPast(LoadCommand piece)
+    {
+        if (IsApplied(piece, out LoadProgress? progress))
+            return true;
+        if (progress is null || (progress.Offset == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
+            return false;
+        throw new RaftKvException("Another leader restores the backup.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+    }
+
+    private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
+
+    private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
+}

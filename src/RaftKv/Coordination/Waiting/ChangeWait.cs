@@ -1,0 +1,48 @@
+using RaftKv.Watch;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Waits for changes of a store.</summary>
+internal static class ChangeWait
+{
+    /// <summary>Waits for the next change. It also returns if a compaction may have hidden one, so the caller must read again.</summary>
+    /// <param name="store">The store.</param>
+    /// <param name="keys">The keys to watch.</param>
+    /// <param name="seen">The revision of the caller's last read. Only later changes end the wait.</param>
+    /// <param name="onlyDeletes">Whether to ignore puts.</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <exception cref="RaftKvException">The store was closed, or its member has stopped with a fault.</exception>
+    public static async ValueTask NextAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken)
+    {
+        WatchOptions after = new() { FromRevision = seen + 1, ExcludePuts = onlyDeletes };
+        try
+        {
+            IAsyncEnumerator<WatchBatch> changes = store.WatchAsync(keys, after, cancellationToken).GetAsyncEnumerator(cancellationToken);
+            try
+            {
+                await changes.MoveNextAsync().InPlace();
+            }
+            finally
+            {
+                await changes.DisposeAsync().InPlace();
+            }
+        }
+        catch (CompactedException)
+        {
+            // The caller reads the keys again.
+        }
+        catch (ObjectDisposedException closed)
+        {
+            throw new RaftKvException("The store was closed.", WriteOutcome.NotApplied, inner: closed) { Error = RaftKvError.Stopped };
+        }
+    }
+
+    /// <summary>Like <see cref="NextAsync"/>, for any change in one of several ranges.</summary>
+    public static async ValueTask NextOfAnyAsync(IKeyValueStore store, KeyRange[] ranges, long seen, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task first = await Task.WhenAny(ranges.Select(keys => NextAsync(store, keys, seen, onlyDeletes: false, done.Token).AsTask())).InPlace();
+        InlineCompletion.Complete(store, done.Cancel);
+        await first.InPlace();
+    }
+}

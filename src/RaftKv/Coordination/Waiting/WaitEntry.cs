@@ -1,0 +1,133 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
+internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
+{
+    private readonly TaskCompletionSource<bool> _gone = new();
+    private LocalWaiters? _localWaiters;
+    private int _isLeft;
+    private volatile bool _isLost;
+
+    public IKeyValueStore Store => store;
+
+    public HeldLease Lease => lease;
+
+    public ReadOnlyMemory<byte> Key => key;
+
+    /// <summary>The key's create revision, which determines its position in the queue.</summary>
+    public long Revision => revision;
+
+    /// <summary>Whether the hold can be relied on now.</summary>
+    public bool IsHeld => !lease.Lost.IsCancellationRequested && lease.Lives;
+
+    /// <summary>Whether this is an exclusive holder, which means that all older keys are gone.</summary>
+    public bool IsAlone { get; set; }
+
+    /// <summary>
+    /// Completes when this process stops maintaining the key. The result is true if the key was deleted and <see cref="IsAlone"/> is set. Otherwise
+    /// waiters must watch the store.
+    /// </summary>
+    public Task<bool> Gone => _gone.Task;
+
+    /// <summary>A transaction condition that is true while the key exists.</summary>
+    public Compare Guard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
+
+    /// <summary>A transaction condition that is true while the key is attached to the lease. A detached key is not in the queue.</summary>
+    public Compare LeaseGuard => Compare.Lease(KeyRange.Single(key)).Equal(lease.Id);
+
+    /// <summary>Called once the hold is acquired. From then on, the holder is notified if the key is deleted.</summary>
+    public void Monitor() => leases.Monitor(lease, key, pair => pair.CreateRevision == revision && pair.Lease == lease.Id, Lose);
+
+    /// <summary>Called when the key was deleted, or no longer belongs to the holder.</summary>
+    public void Lose()
+    {
+        if (Volatile.Read(ref _isLeft) != 0)
+            return;
+        _isLost = true;
+        leases.Abandon(lease);
+    }
+
+    /// <summary>Registers the entry, so that other callers in this process can wait for it.</summary>
+    public void Join(LocalWaiters localWaiters)
+    {
+        _localWaiters = localWaiters;
+        localWaiters.Add(this);
+        // During a release, waiters wait for the deletion instead.
+        lease.Ended.UnsafeRegister(
+            static place =>
+            {
+                if (Volatile.Read(ref ((WaitEntry)place!)._isLeft) == 0)
+                    ((WaitEntry)place!).Go(isDeleted: false);
+            },
+            this);
+    }
+
+    /// <summary>Called when another transaction has deleted the key, and the lease stays in use for another key.</summary>
+    public void GoOn() => Go(isDeleted: true);
+
+    /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
+    public async ValueTask ForgetAsync()
+    {
+        if (Interlocked.Exchange(ref _isLeft, 1) != 0)
+            return;
+        lease.Tell();
+        Go(isDeleted: true);
+        await leases.GiveBackAsync(lease).InPlace();
+    }
+
+    /// <summary>Notifies the holder, and then deletes the key so that the next waiter proceeds.</summary>
+    /// <param name="isAsked">Whether the caller needs the outcome. If false, a lost hold may be reported as released.</param>
+    public async ValueTask<ReleaseOutcome> LeaveAsync(bool isAsked = true)
+    {
+        if (Interlocked.Exchange(ref _isLeft, 1) != 0)
+            return ReleaseOutcome.ReleasedBefore;
+        lease.Tell();
+        ReleaseOutcome outcome = ReleaseOutcome.Lost;
+        try
+        {
+            // The conditions protect a later hold with the same lease from a delayed deletion, and a record that has replaced the key.
+            Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
+            if (lease.Lives && await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace())
+            {
+                Go(isDeleted: true);
+                await leases.GiveBackAsync(lease).InPlace();
+                return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
+            }
+        }
+        catch (Exception failed) when (failed is RaftKvException or ObjectDisposedException)
+        {
+            outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
+        }
+        Go(isDeleted: false);
+        await leases.GiveUpAsync(lease).InPlace();
+        return outcome;
+    }
+
+    private async ValueTask<bool> TryLeaveAsync(Transaction leave) =>
+        await store.TryCommitAsync(leave).InPlace() is null or { Succeeded: true };
+
+    // Waits only for the commit: the key is then gone for the next waiter, whether or not it still existed. If it did not, the lease has expired too,
+    // which the lease's next user finds out.
+    private async ValueTask<bool> LeaveUnaskedAsync(Transaction leave)
+    {
+        if (store is not KeyValueStore member)
+            return await TryLeaveAsync(leave).InPlace();
+        try
+        {
+            await member.CommitAsync(leave).InPlace();
+            return true;
+        }
+        catch (RaftKvException failed) when (failed is { Error: RaftKvError.Busy, Outcome: WriteOutcome.NotApplied })
+        {
+            return await TryLeaveAsync(leave).InPlace();
+        }
+    }
+
+    private void Go(bool isDeleted)
+    {
+        _localWaiters?.Remove(this);
+        InlineCompletion.Complete(store, () => _gone.TrySetResult(isDeleted && IsAlone));
+    }
+}
