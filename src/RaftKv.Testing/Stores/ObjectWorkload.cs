@@ -75,12 +75,12 @@ public abstract class ObjectWorkload<TState> : Workload
     public sealed override Task ActAsync(string client, SimulatedNode node, string words, SplittableRandom random)
     {
         ArgumentNullException.ThrowIfNull(words);
-        return TryAsync(node, replica => words.Split(' ')[0] switch
+        return words.Split(' ')[0] switch
         {
-            "snapshot" => replica.Object.SnapshotAsync(),
-            "compact" => replica.Store.CompactAsync(replica.Store.Status.Revision).AsTask(),
-            _ => Trust(node).IsGiven ? ActAsync(replica.Object, random) : Task.CompletedTask,
-        });
+            "snapshot" => TryAsync(node, static replica => replica.Object.SnapshotAsync()),
+            "compact" => TryAsync(node, static replica => replica.Store.CompactAsync(replica.Store.Status.Revision).AsTask()),
+            _ => ActTrustedAsync(node, random),
+        };
     }
 
     /// <inheritdoc/>
@@ -134,6 +134,20 @@ public abstract class ObjectWorkload<TState> : Workload
             return known;
         KeyValueStore store = KeyValueStore.Over(node.Requests!, (KeyValueStateMachine)node.Machine!, Limits);
         return _replicas[node.Id] = new Replica(node.Requests!, store, Open(store));
+    }
+
+    // The subclass records what the replica acknowledges, and cannot tell that the simulator has corrupted the member in the meantime.
+    private async Task ActTrustedAsync(SimulatedNode node, SplittableRandom random)
+    {
+        node.TrustedActions++;
+        try
+        {
+            await TryAsync(node, replica => Trust(node).IsGiven ? ActAsync(replica.Object, random) : Task.CompletedTask).ConfigureAwait(false);
+        }
+        finally
+        {
+            node.TrustedActions--;
+        }
     }
 
     // Waits for the action, or until the member's process is gone. Unexpected errors fail the run, unless the member is distorted.

@@ -93,6 +93,9 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>If set, transforms each command before the state machine sees it. The log and the checks keep the original.</summary>
     internal Func<Command, Command>? Distortion { get; set; }
 
+    /// <summary>The number of running actions whose results are trusted. <see cref="Distortion"/> is postponed until they have ended.</summary>
+    internal int TrustedActions { get; set; }
+
     /// <summary>The last exception that the state machine threw while applying commands.</summary>
     internal Exception? MachineFailure { get; set; }
 

@@ -85,7 +85,7 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
     // Flips a bit in the next command before it is applied. The log stays correct, but the member's state diverges.
     private void Distort(SimulatedNode node, long bit) => node.Distortion = command =>
     {
-        if (command.Payload.IsEmpty || !atlas.TryDistort(node.Id, command.Position.Index))
+        if (command.Payload.IsEmpty || node.TrustedActions > 0 || !atlas.TryDistort(node.Id, command.Position.Index))
             return command;
         node.Distortion = null;
         byte[] bytes = command.Payload.ToArray();
