@@ -9,7 +9,7 @@ public sealed partial class DocumentTests
     private static readonly HashSet<string> Foreign =
     [
         "ActivitySource", "FileStream", "GetRangeAsync", "IsAotCompatible", "RandomAccess", "ReadOnlyMemory", "ReadOnlySpan", "SafeFileHandle",
-        "TimeProvider", "WatchRangeAsync",
+        "TimeProvider", "WatchRangeAsync", "AllowBackgroundDistributedCacheOperations", "DistributedCacheHardTimeout",
     ];
 
     [Fact]
