@@ -1,6 +1,6 @@
 using System.Numerics;
-using System.Security.Cryptography;
 using RaftKv.Commands;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Leases;
 
@@ -122,7 +122,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         {
             try
             {
-                long random = draw?.Invoke() ?? BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
+                long random = draw?.Invoke() ?? Scheduler.Of(time).NextRandom();
                 return await leases.GrantAsync(length, ExpiryLeaseIds.Inside(random)).InPlace();
             }
             catch (RaftKvException taken) when (taken.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
