@@ -48,7 +48,7 @@ public sealed class DirectCallsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_put_that_is_incomplete_at_its_deadline_fails_and_is_not_written_by_either_handler()
+    public async Task A_put_whose_request_ends_after_the_deadline_fails_and_writes_nothing_in_both_handlers()
     {
         await using TestServer server = await TestServer.StartAsync();
         static byte[] Put(int bytes) =>

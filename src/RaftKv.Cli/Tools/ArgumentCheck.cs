@@ -21,8 +21,8 @@ internal static class ArgumentCheck
         Token? previous = null;
         foreach (Token token in parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
         {
-            // An option's value may begin with a dash, as in the password -abc. A value after an equals sign is skipped too, because it is not in
-            // args.
+            // Skip the values of options, which may begin with a dash, as in the password -abc. In --name=value the value is no element of args,
+            // so it is skipped too.
             bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
                 && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
             if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)

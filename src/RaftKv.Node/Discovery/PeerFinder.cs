@@ -169,7 +169,8 @@ internal sealed class PeerFinder
 
     private void VerifyAddresses(RaftStatus status)
     {
-        // A copy of a directory does not run at the original's address, so a member that has not moved can do without discovery.
+        // A process that responds at its configured address was not started from a copied data directory. So it may trust the addresses of its
+        // peers while discovery is down.
         bool isAtHome = _contacts.Find(status.Configuration.AddressOf(_options.Self) ?? "")?.Answer?.Run == _options.Run;
         _connections.Verify((node, address) => _deployment.LeadsTo(node, address, _now) || (isAtHome && _deployment.IsDown(_now)));
     }

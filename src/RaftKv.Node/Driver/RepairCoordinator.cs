@@ -130,7 +130,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         rebuild.Begin();
     }
 
-    // Pending requests would be served from the distrusted state. A leader keeps leading until another member does.
+    // Fails the pending requests, which would otherwise use the distrusted state. A leader continues until another member takes over.
     private void StopServing()
     {
         parts.Requests.Proposals.Stop(StopReasons.Rebuilding());

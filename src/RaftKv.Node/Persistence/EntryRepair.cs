@@ -19,7 +19,7 @@ public sealed class EntryRepair
 
     internal EntryRepair(GroupLog group, StateReplacement replacement) => (_group, _replacement) = (group, replacement);
 
-    /// <summary>The group's damage. The store cannot be used otherwise until it is repaired.</summary>
+    /// <summary>The damage in the group's log. Until it is repaired, the store can be used only for the repair.</summary>
     public GroupDamage Damage => _group.Damage;
 
     /// <summary>

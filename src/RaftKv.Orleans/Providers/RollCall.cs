@@ -37,7 +37,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
             $"no silo has written to this store for {_timeout}", cancellationToken).ConfigureAwait(false);
     }
 
-    /// <summary>Calls the roll for an Orleans client.</summary>
+    /// <summary>Asks the silos, on behalf of an Orleans client, to show that they use this store.</summary>
     /// <returns>The revision to pass to <see cref="StoredTable.HasAnswer"/>. A client that cannot write gets 0, and trusts the table.</returns>
     public async Task<long> CallAsClientAsync(CancellationToken cancellationToken)
     {

@@ -495,7 +495,7 @@ public sealed class KeyValueWorkload : Workload
         }
         catch (Exception refused) when (!trust.IsGiven && refused is not SimulationException)
         {
-            // A distorted member may fail in any way.
+            // A member whose state the simulator has corrupted may fail in any way.
         }
         catch (CompactedException)
         {

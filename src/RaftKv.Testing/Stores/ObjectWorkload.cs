@@ -89,7 +89,7 @@ public abstract class ObjectWorkload<TState> : Workload
     /// <inheritdoc/>
     public sealed override async Task<bool> ProbeAsync(SimulatedNode node)
     {
-        // Take a snapshot for the errors that it can expose. It may fail while an old format is held, so ignore the result.
+        // Take a snapshot only to expose errors. Ignore the result, because it may fail while the cluster stays on an old format.
         await TryAsync(node, static replica => replica.Object.SnapshotAsync()).ConfigureAwait(false);
         return await TryAsync(node, static replica => replica.Store.PutAsync("probe", "").AsTask()).ConfigureAwait(false)
             && await TryAsync(node, replica => replica.Object.QueryAsync(Checked).AsTask()).ConfigureAwait(false);

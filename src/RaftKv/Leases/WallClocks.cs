@@ -8,7 +8,7 @@ namespace RaftKv.Leases;
 /// error cancels out. Not thread-safe: the keeper's lock guards it.
 /// </summary>
 /// <param name="last">The last reading that an earlier leader replicated.</param>
-/// <param name="offset">The total time of the cluster's clock minus the local one, before any downtime is added.</param>
+/// <param name="offset">The cluster's total time minus the local total time, before downtime is added.</param>
 internal sealed class WallClocks(ClockReading last, long offset)
 {
     // A slow response gives only a loose upper bound, so it does not replace an earlier sample.

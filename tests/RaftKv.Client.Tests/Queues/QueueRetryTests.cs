@@ -45,7 +45,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Kinds))]
-    public async Task A_delayed_item_lets_others_pass_and_comes_when_its_lease_ends(Home home)
+    public async Task A_delayed_item_is_delivered_only_when_its_lease_ends(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.Queues.EnqueueAsync("later", "enqueued"u8.ToArray(), Homes.LeaseTime);

@@ -54,7 +54,7 @@ public sealed class MemberRegisterTests
     }
 
     [Fact]
-    public void A_statement_lists_the_groups_that_both_sides_have_first()
+    public void A_statement_lists_shared_groups_before_the_others()
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 5);
         for (int group = 0; group < 100; group++)

@@ -44,7 +44,7 @@ public sealed class RealClusterTests
     }
 
     [Fact]
-    public async Task Writes_continue_when_the_leader_stops_and_it_catches_up_after_a_restart()
+    public async Task Writes_continue_without_the_old_leader_which_catches_up_after_a_restart()
     {
         await using TestCluster cluster = new(3);
         await cluster.StartAllAsync();

@@ -43,7 +43,7 @@ public class HistorySweeperTests
     [InlineData(3)]
     [InlineData(4)]
     [InlineData(5)]
-    public void A_slice_that_ends_inside_the_compacted_revision_leaks_nothing_when_another_compaction_follows(int changesMax)
+    public void Compacting_again_while_a_revision_is_partly_swept_leaves_no_old_history(int changesMax)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         Commit(store, batch =>

@@ -88,7 +88,7 @@ public sealed class RetentionTests
     }
 
     [Fact]
-    public async Task Backups_that_stop_after_a_clock_was_ahead_become_overdue()
+    public async Task Failing_backups_become_overdue_even_if_the_last_one_was_saved_with_the_clock_ahead()
     {
         await using Site site = new();
         WallClock clock = new() { Error = TimeSpan.FromDays(60) };

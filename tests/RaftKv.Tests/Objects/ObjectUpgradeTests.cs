@@ -254,7 +254,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_build_in_which_an_acknowledged_command_throws_stops_until_an_operator_skips_the_command()
+    public void A_replica_that_throws_on_an_acknowledged_command_is_faulted_until_an_operator_skips_it()
     {
         using (ReplicatedObject<Bank2> lenient = Open<Bank2, Bank2Json>(0))
             Run(lenient.ExecuteAsync(new Pay("zero", "a", 0)));

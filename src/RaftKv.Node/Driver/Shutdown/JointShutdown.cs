@@ -38,7 +38,7 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     /// <summary>Whether the last leader has finished and every voter is shutting down, so that the leadership need not move.</summary>
     public bool IsOver => HasFinished && _notices.Others.Where(Members.IsVoter).All(_notices.IsShuttingDown);
 
-    /// <summary>Whether all other members are shutting down too, so that no learner will take a vote.</summary>
+    /// <summary>Whether all other members are shutting down too, so that no learner can replace this member as a voter.</summary>
     public bool IncludesAll => _notices.Others.All(_notices.IsShuttingDown);
 
     /// <summary>Whether the member must not exit yet, even if its own application has drained.</summary>

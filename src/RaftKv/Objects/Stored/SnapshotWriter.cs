@@ -81,7 +81,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     public async Task TruncateAsync(long revision)
     {
         await new ReadThread(host.Node, default);
-        // A member whose store has diverged may have a snapshot that the other members lack.
+        // Delete only where this snapshot exists. If this member's store has diverged, the other members may lack it.
         Compare hasSnapshot = Compare.ModRevision(keys.Header).Greater((_reader.ReadHeader()?.StoredAt ?? 0) - 1);
         for (KeyRange rest = keys.EntriesUpTo(revision); ;)
         {
