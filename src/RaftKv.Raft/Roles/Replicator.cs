@@ -99,9 +99,10 @@ internal sealed class Replicator
     }
 
     /// <summary>Whether the responsive peers that acknowledge entries within a time form a quorum without the leader.</summary>
+    /// <remarks>A peer that is being probed or needs a snapshot does not count. It is sent no entries, so its disk would look fast.</remarks>
     public bool HasQuorumWithin(int ticks)
     {
-        Ballot[] fast = [.. _peers.Select(peer => new Ballot(peer.Id, IsWithin(peer, ticks)))];
+        Ballot[] fast = [.. _peers.Select(peer => new Ballot(peer.Id, peer.State == PeerState.Replicate && IsWithin(peer, ticks)))];
         return JointQuorum.VoteResult(_protocol.Configuration, fast) == VoteResult.Won;
     }
 
