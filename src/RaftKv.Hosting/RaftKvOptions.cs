@@ -211,6 +211,12 @@ public sealed class RaftKvOptions
     /// </value>
     public RestoreOptions? Restore { get; set; }
 
+    /// <inheritdoc cref="KeyValueStoreOptions.BackupEncryptionKey"/>
+    public string? BackupEncryptionKey { get; set; }
+
+    /// <inheritdoc cref="KeyValueStoreOptions.PreviousBackupEncryptionKey"/>
+    public string? PreviousBackupEncryptionKey { get; set; }
+
     /// <summary>Whether to run a single member in memory, for tests. The settings for directories, members and addresses are then ignored.</summary>
     /// <value>Default false. If true, all data is lost when the application stops, and any number of instances can run in parallel.</value>
     public bool InMemory { get; set; }

@@ -10,11 +10,11 @@ public sealed class BackupReport
     /// <summary>The revisions that can be restored from the intact files, oldest first.</summary>
     public IReadOnlyList<BackupRange> Ranges { get; }
 
-    /// <summary>One message for each file that is truncated, damaged, archived or missing.</summary>
+    /// <summary>One message for each file that is truncated, damaged, archived or missing, and one for each missing key.</summary>
     public IReadOnlyList<string> Defects { get; }
 
     /// <summary>Reads every backup file and verifies its checksums. The call blocks until it is done.</summary>
-    /// <param name="options">The folder or target to verify. The other options are ignored.</param>
+    /// <param name="options">The folder or target to verify, and its encryption keys. The other options are ignored.</param>
     /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="ArgumentException">The options specify neither a folder nor a target.</exception>
@@ -22,23 +22,32 @@ public sealed class BackupReport
     {
         ArgumentNullException.ThrowIfNull(options);
         IBackupTarget target = BackupReader.TargetOf(options.Folder, options.Target);
-        return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken), progress);
+        return Examine(new BackupReader(target, TimeProvider.System, null, cancellationToken) { Keys = options.ReadKeys() }, progress);
     }
 
     internal static BackupReport Examine(BackupReader place, Action<long, long>? progress)
     {
         IReadOnlyList<BackupHistory> histories = new BackupCatalog(place).Histories;
         (long done, long total) = (0, histories.Sum(static history => history.Fulls.Count + history.Changes.Count));
-        (List<BackupRange> ranges, List<string> defects) = ([], []);
+        (List<BackupRange> ranges, List<string> defects, HashSet<string> missingKeys) = ([], [], []);
         foreach (BackupHistory history in histories)
         {
             List<BackupName> sound = [];
             foreach ((BackupName file, IEnumerable<ReadOnlyMemory<byte>> content) in place.ReadAll([.. history.Fulls, .. history.Changes]))
             {
-                if (Defect(content) is { } defect)
-                    defects.Add($"{file}: {defect.TrimEnd('.')}.");
-                else
-                    sound.Add(file);
+                try
+                {
+                    if (Defect(content) is { } defect)
+                        defects.Add($"{file}: {defect.TrimEnd('.')}.");
+                    else
+                        sound.Add(file);
+                }
+                catch (RaftKvException missingKey)
+                {
+                    // Thousands of files may need the same key. Their messages differ only in the file's name.
+                    if (missingKeys.Add(missingKey.Message.Replace(file, "", StringComparison.Ordinal)))
+                        defects.Add(missingKey.Message);
+                }
                 progress?.Invoke(++done, total);
             }
             defects.AddRange(history.Orphans().Select(static file => $"{file}: the file before it is missing."));

@@ -39,13 +39,15 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly StoreProposer _proposer;
     private readonly CacheDeclarations _caches = new(TimeProvider.System);
     private readonly LeaderEvents _leaderEvents;
+    private readonly Func<StoreCopy> _beginCopy;
 
     private KeyValueStore(StoreParts parts, KeyValueStoreOptions options)
     {
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
+        _beginCopy = () => StoreCopy.Begin(_machine, _reader, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(_machine, _reader), StoreLog.Of(options)).Serve);
+            _node.ServeOperators(new OperatorService(this, _beginCopy, StoreLog.Of(options)).Serve);
     }
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
@@ -500,7 +502,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The revision and the size of the backup.</returns>
-    /// <remarks>The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it.</remarks>
+    /// <remarks>
+    /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. It is encrypted if
+    /// <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set.
+    /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
     /// </exception>
@@ -509,7 +514,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(destination);
         await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
-        using StoreCopy copy = await Task.Run(() => StoreCopy.Begin(_machine, _reader), cancellationToken).ConfigureAwait(false);
+        using StoreCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
         await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
         return new BackupResult { Revision = copy.Revision, Bytes = copy.Length };
     }

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using RaftKv.Commands;
+using RaftKv.Encryption;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -271,6 +272,17 @@ public sealed class KeyValueStoreOptions
     /// </remarks>
     public RestoreOptions? Restore { get; init; }
 
+    /// <summary>
+    /// Encrypts the files of <see cref="Backup"/> and of <see cref="KeyValueStore.BackupAsync"/>, and decrypts them for a restore. Use the same key on
+    /// all members. Keep a copy outside the cluster, because the backups cannot be restored without it.
+    /// </summary>
+    /// <value>Default null, for plain files; otherwise at least 32 random characters, such as the output of <c>openssl rand -hex 32</c>.</value>
+    public string? BackupEncryptionKey { get; init; }
+
+    /// <summary>The old key, while you rotate <see cref="BackupEncryptionKey"/>. It only decrypts.</summary>
+    /// <value>Default null. To turn encryption off, set only this key.</value>
+    public string? PreviousBackupEncryptionKey { get; init; }
+
     /// <summary>The source of time.</summary>
     /// <value>
     /// Default <see cref="TimeProvider.System"/>. A single member without an address uses it only for leases and for the age of the history, so it
@@ -371,6 +383,8 @@ public sealed class KeyValueStoreOptions
 
     internal const int KeyBytesLimit = 32 * 1024;
 
+    internal BackupKeys ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
+
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemory()
     {
@@ -458,6 +472,11 @@ public sealed class KeyValueStoreOptions
     {
         foreach (string mistake in _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? []))
             yield return mistake;
+        if ((BackupKeys.Mistake(nameof(BackupEncryptionKey), BackupEncryptionKey)
+            ?? BackupKeys.Mistake(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)) is { } weakKey)
+        {
+            yield return weakKey;
+        }
         if (KeyBytesMax is < 1 or > KeyBytesLimit)
             yield return $"KeyBytesMax is {KeyBytesMax}, but must be between 1 and {KeyBytesLimit}.";
         if (RequestBytesMax < StoreLimits.RequestBytesMin || RequestBytesMax > StoreLimits.RequestBytesMax)

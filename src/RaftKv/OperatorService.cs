@@ -99,11 +99,10 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         Send(connection, new OperatorResponse { More = true, Count = copy.Length });
         byte[] message = new byte[1 + PageBytes];
         message[0] = OperatorResponse.PieceMark;
-        for (long offset = 0; offset < copy.Length; offset += PageBytes)
+        foreach (ReadOnlyMemory<byte> piece in copy.Pieces(PageBytes))
         {
-            int count = (int)Math.Min(PageBytes, copy.Length - offset);
-            copy.Read(offset, message.AsMemory(1, count));
-            connection.Send(message.AsSpan(0, 1 + count));
+            piece.CopyTo(message.AsMemory(1));
+            connection.Send(message.AsSpan(0, 1 + piece.Length));
         }
         return new OperatorResponse { Revision = copy.Revision };
     }

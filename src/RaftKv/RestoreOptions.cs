@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Microsoft.Extensions.Configuration;
 using RaftKv.Backups;
+using RaftKv.Encryption;
 
 namespace RaftKv;
 
@@ -31,6 +32,13 @@ public sealed record RestoreOptions
     /// <value>Default null. The restore then fails if the choice is ambiguous.</value>
     public string? History { get; set; }
 
+    /// <summary>A key that decrypts the backups, in addition to the restored member's <see cref="KeyValueStoreOptions.BackupEncryptionKey"/>.</summary>
+    /// <value>Default null. Set it for <see cref="BackupReport"/>, or if the new cluster does not use the key of the old one.</value>
+    public string? EncryptionKey { get; set; }
+
+    /// <summary>Another such key, for backups from before a rotation.</summary>
+    public string? PreviousEncryptionKey { get; set; }
+
     /// <summary>Binds <see cref="Time"/> from configuration. Do not use it in code.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ConfigurationKeyName(nameof(Time))]
     public IConfigurationSection? TimeSection
@@ -47,6 +55,8 @@ public sealed record RestoreOptions
     /// <summary>Lists the options, without any secret in <see cref="Folder"/>.</summary>
     public override string ToString() =>
         $"RestoreOptions {{ Folder = {PathText.Redact(Folder)}, Target = {Target}, Revision = {Revision}, Time = {Time}, History = {History} }}";
+
+    internal BackupKeys ReadKeys() => new(EncryptionKey, PreviousEncryptionKey);
 
     internal IEnumerable<string> Mistakes()
     {

@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Encryption;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
@@ -36,14 +37,18 @@ public sealed class RestorePoint
     /// <param name="cancellationToken">Cancels this call, and later calls on the result.</param>
     /// <exception cref="RaftKvException">There is no such state, or the request is ambiguous. The message lists the alternatives.</exception>
     public static RestorePoint Find(RestoreOptions options, CancellationToken cancellationToken = default) =>
-        Find(options, TimeProvider.System, null, cancellationToken);
+        Find(options, TimeProvider.System, null, null, cancellationToken);
 
-    internal static RestorePoint Find(RestoreOptions options, TimeProvider time, RestoreReporter? reporter, CancellationToken cancellationToken)
+    internal static RestorePoint Find(
+        RestoreOptions options, TimeProvider time, RestoreReporter? reporter, BackupKeys? keys, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(options);
         if (string.Join(' ', options.Mistakes()) is { Length: > 0 } mistakes)
             throw new RaftKvException(mistakes, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
-        BackupReader place = new(BackupReader.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken);
+        BackupReader place = new(BackupReader.TargetOf(options.Folder, options.Target), time, reporter, cancellationToken)
+        {
+            Keys = keys ?? options.ReadKeys(),
+        };
         return new RestorePoint(place, new BackupCatalog(place).Choose(options, time.GetUtcNow()));
     }
 
@@ -59,9 +64,9 @@ public sealed class RestorePoint
     /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
     /// <returns>The revision at which the member starts.</returns>
     /// <exception cref="RaftKvException">
-    /// With <see cref="RaftKvError.Storage"/>, a file is truncated or damaged, or the revision cannot be restored exactly. The message suggests a
-    /// state that can be restored, and the partial result is removed. With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and
-    /// is unchanged.
+    /// With <see cref="RaftKvError.Storage"/>, a file is truncated, damaged or encrypted with another key, or the revision cannot be restored
+    /// exactly. The message says what to do, and the partial result is removed. With <see cref="RaftKvError.WrongDirectory"/>, the directory is not
+    /// empty, and is unchanged.
     /// </exception>
     public long Restore(KeyValueStoreOptions options, long revisionBump = StoreRecovery.RevisionBump, Action<long, long>? progress = null)
     {
@@ -74,7 +79,8 @@ public sealed class RestorePoint
     internal MvccStore Build(IStorageDirectory directory, KeyValueStoreOptions options, long revisionBump, Action<long, long>? progress)
     {
         long first = checked(_plan.Newest + revisionBump);
-        StateBuilder builder = new(_place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
+        BackupReader place = _place.With(options.ReadBackupKeys());
+        StateBuilder builder = new(place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
         return RestoredDirectory.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, first - store.Revision));
     }

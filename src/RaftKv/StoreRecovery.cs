@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Encryption;
 using RaftKv.Images;
 using RaftKv.Node;
 using RaftKv.Raft;
@@ -66,8 +67,8 @@ public static class StoreRecovery
     /// <remarks>If the call is interrupted, repeat it. The member cannot be opened until a call has completed.</remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the
-    /// backup is damaged, incomplete, or an etcd snapshot. Other errors are <see cref="RaftKvError.DirectoryLocked"/> and
-    /// <see cref="RaftKvError.InvalidOptions"/>.
+    /// backup is damaged, incomplete, encrypted with another key, or an etcd snapshot. Other errors are
+    /// <see cref="RaftKvError.DirectoryLocked"/> and <see cref="RaftKvError.InvalidOptions"/>.
     /// </exception>
     public static long Restore(KeyValueStoreOptions options, Stream backup, long revisionBump = RevisionBump)
     {
@@ -75,14 +76,22 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(backup);
         ArgumentOutOfRangeException.ThrowIfNegative(revisionBump);
         long revision = 0;
-        // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
-        ClusterRecovery.Found(options.ForNode(), directory =>
+        try
         {
-            Copy(backup, directory);
-            using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
-            revision = store.Revision;
-            return Position(store);
-        });
+            using DecryptingStream content = new(backup, EncryptedFormat.SingleFileName, options.ReadBackupKeys(), "The backup");
+            // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
+            ClusterRecovery.Found(options.ForNode(), directory =>
+            {
+                Copy(content, directory);
+                using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
+                revision = store.Revision;
+                return Position(store);
+            });
+        }
+        catch (InvalidDataException damage)
+        {
+            throw BackupCatalog.Refusal($"The backup cannot be restored: {damage.Message}.", damage);
+        }
         return revision;
     }
 

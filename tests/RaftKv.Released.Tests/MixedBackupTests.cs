@@ -9,8 +9,10 @@ public sealed class MixedBackupTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();
     private readonly List<ServerProcess> _servers = [];
+    private string[] _newFlags = [];
+    private string? _key;
 
-    private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups") };
+    private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups"), EncryptionKey = _key };
 
     [Fact]
     public async Task Both_builds_continue_one_backup_chain_and_can_restore_it()
@@ -46,6 +48,38 @@ public sealed class MixedBackupTests : IAsyncDisposable
         }
     }
 
+    [Fact]
+    public async Task A_member_with_a_key_reports_the_plain_files_of_the_last_release_and_encrypts_the_chain_when_it_leads()
+    {
+        const string Key = "the key of the backups in these tests";
+        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
+        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        (_key, string keyFile) = (Key, Path.Combine(_folder.Path, "key"));
+        await File.WriteAllTextAsync(keyFile, Key);
+        _newFlags = [$"--backup-encryption-key-file={keyFile}"];
+        await StartAsync(released, ServerProcess.RaftKv);
+        await using RaftKvClient client =
+            new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.Patience });
+        async Task SaveAsync(string leader)
+        {
+            await client.Administration.MoveLeaderAsync((await client.Administration.ListMembersAsync()).Single(one => one.Name == leader).Id);
+            long revision = (await client.PutAsync(leader, "v")).Revision;
+            await Until.True(() => BackupReport.Examine(Backups).Ranges.Any(range => range.LastRevision == revision), "the write is saved");
+        }
+
+        await SaveAsync("m1");
+        await SaveAsync("m0");
+        await Until.True(() => _servers[1].Log.Contains("The backups are not encrypted", StringComparison.Ordinal), "the follower warns");
+        string[] fulls = Directory.GetFiles(Backups.Folder!, "*.full");
+        await SaveAsync("m1");
+        await Until.True(() => Directory.GetFiles(Backups.Folder!, "*.full").Except(fulls).Any(), "an encrypted full backup is saved");
+
+        Assert.Empty(BackupReport.Examine(Backups).Defects);
+        Exception refusal = await Assert.ThrowsAnyAsync<Exception>(() => ServerProcess.RunProgramAsync(
+            released, "snapshot", "restore", Backups.Folder!, "--embedded", $"--data-dir={Path.Combine(_folder.Path, "restored")}"));
+        Assert.Contains("format 256 is not known", refusal.Message, StringComparison.Ordinal);
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (ServerProcess server in _servers)
@@ -58,9 +92,11 @@ public sealed class MixedBackupTests : IAsyncDisposable
         string[] peerUrls = [.. programs.Select(_ => ServerProcess.FreeUrl())];
         string cluster = string.Join(',', peerUrls.Select((url, at) => $"m{at}={url}"));
         _servers.AddRange(programs.Select((program, at) => ServerProcess.Begin(
-            program, Path.Combine(_folder.Path, $"m{at}"), ServerProcess.FreeUrl(), $"--name=m{at}", $"--listen-peer-urls={peerUrls[at]}",
-            $"--initial-advertise-peer-urls={peerUrls[at]}", $"--initial-cluster={cluster}", $"--backup-folder={Backups.Folder}",
-            "--backup-interval=300ms")));
+            program, Path.Combine(_folder.Path, $"m{at}"), ServerProcess.FreeUrl(),
+            [
+                $"--name=m{at}", $"--listen-peer-urls={peerUrls[at]}", $"--initial-advertise-peer-urls={peerUrls[at]}", $"--initial-cluster={cluster}",
+                $"--backup-folder={Backups.Folder}", "--backup-interval=300ms", .. program == ServerProcess.RaftKv ? _newFlags : [],
+            ])));
         await Until.True(() => BackupReport.Examine(Backups).Ranges.Count > 0, "the first backup is saved");
     }
 }

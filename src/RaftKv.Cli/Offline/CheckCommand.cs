@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -11,7 +12,7 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv check</c>: reads every byte of a member's log and store.</summary>
 internal static class CheckCommand
 {
-    public static Command Create(ToolOutput output)
+    public static Command Create(ToolOutput output, BackupKeyFiles keys)
     {
         Option<string> directory = MemberFiles.Option();
         Option<string?> logs = LogFolder.Option();
@@ -19,7 +20,7 @@ internal static class CheckCommand
         Command command = new("check", "check the files of a stopped member for damage") { directory, logs, format };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!);
+            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
             WalVerification? log = files.OpenLog(parsed.GetValue(logs)) is { } segments
                 ? WalInspector.Verify(segments, progress => output.Progress("log", progress.SegmentsDone, progress.Segments))
                 : null;
@@ -40,6 +41,6 @@ internal static class CheckCommand
             });
             return isSound ? 0 : 1;
         });
-        return command;
+        return keys.AddTo(command);
     }
 }

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using RaftKv.Cli.Directories;
+using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -11,7 +12,7 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv inspect</c>: summarizes a member's log and store.</summary>
 internal static class InspectCommand
 {
-    public static Command Create(ToolOutput output)
+    public static Command Create(ToolOutput output, BackupKeyFiles keys)
     {
         Option<string> directory = MemberFiles.Option();
         Option<string?> logs = LogFolder.Option();
@@ -19,7 +20,7 @@ internal static class InspectCommand
         Command command = new("inspect", "summarize the log and the store of a stopped member") { directory, logs, format };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!);
+            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
             JsonObject found = files.Stores is [var only] ? Describe(only.Files, []) : new JsonObject
             {
                 ["stores"] = new JsonArray([.. files.Stores.Select(store => Describe(store.Files, new JsonObject { ["folder"] = store.Name }))]),
@@ -34,7 +35,7 @@ internal static class InspectCommand
             }
             output.Write(parsed.GetValue(format)!, found);
         });
-        return command;
+        return keys.AddTo(command);
     }
 
     private static JsonObject Describe(IStorageDirectory files, JsonObject found)

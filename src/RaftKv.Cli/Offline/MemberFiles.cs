@@ -1,5 +1,6 @@
 using System.CommandLine;
 using RaftKv.Cli.Directories;
+using RaftKv.Encryption;
 using RaftKv.EtcdFiles;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -52,13 +53,16 @@ internal sealed class MemberFiles : IDisposable
 
     /// <summary>Opens the files below a data directory, or a backup.</summary>
     /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
-    public static MemberFiles Open(string path)
+    public static MemberFiles Open(string path, Func<BackupKeys> readKeys)
     {
         MemberFiles files = new(path);
         try
         {
-            if (StoreBackupFile.IsOne(path))
-                files._stores.Add(("store", new StoreBackupFile(path)));
+            DecryptedFile? decrypted = File.Exists(path) ? DecryptedFile.Open(path, path, readKeys()) : null;
+            if (decrypted is not null)
+                files._opened.Add(decrypted);
+            if (StoreBackupFile.IsOne(decrypted?.Path ?? path))
+                files._stores.Add(("store", new StoreBackupFile(decrypted?.Path ?? path)));
             else
                 files.OpenMember(Find(path));
             return files;

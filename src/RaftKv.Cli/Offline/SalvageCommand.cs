@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
 using System.Web;
+using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -10,7 +11,7 @@ namespace RaftKv.Cli.Offline;
 /// <summary><c>raftkv salvage</c>: copies the readable data out of a damaged store.</summary>
 internal static class SalvageCommand
 {
-    public static Command Create(ToolOutput output)
+    public static Command Create(ToolOutput output, BackupKeyFiles keys)
     {
         Option<string> directory = MemberFiles.Option();
         Option<string> target = new("--output") { Description = "the output folder; restore it with raftkv snapshot restore", Required = true };
@@ -21,7 +22,7 @@ internal static class SalvageCommand
         };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!);
+            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
             IStorageDirectory store = files.RequireStore();
             using IStorageDirectory copy = OsDirectory.Open(parsed.GetValue(target)!);
             if (copy.Exists(MvccStore.FileName))
@@ -38,7 +39,7 @@ internal static class SalvageCommand
             });
             return losses.Length == 0 ? 0 : 1;
         });
-        return command;
+        return keys.AddTo(command);
     }
 
     // A backup has only one checkpoint. Its second meta page is all zeros, which is not damage.

@@ -23,6 +23,7 @@ internal sealed class ServerSettings
     private readonly HistorySettings _history;
     private readonly BackupOptions? _backup;
     private readonly RestoreOptions? _restore;
+    private readonly (string? Current, string? Previous) _backupKeys;
 
     /// <exception cref="SettingsException">The flags contradict each other, or request an unsupported feature.</exception>
     public ServerSettings(FlagValues values)
@@ -31,7 +32,7 @@ internal sealed class ServerSettings
         Check();
         Version = ReadVersion(values);
         _history = HistorySettings.Read(values);
-        (_backup, _restore) = (BackupFlags.Backup(values), BackupFlags.Restore(values));
+        (_backup, _restore, _backupKeys) = (BackupFlags.Backup(values), BackupFlags.Restore(values), BackupKeyFiles.Read(values));
         DataDirectory = ReadDataDirectory(values);
         Listeners = Listener.Read(values);
         Tls = new TlsSettings(values, DataDirectory);
@@ -145,6 +146,8 @@ internal sealed class ServerSettings
         AlarmsStay = true,
         Backup = _backup,
         Restore = _restore,
+        BackupEncryptionKey = _backupKeys.Current,
+        PreviousBackupEncryptionKey = _backupKeys.Previous,
         // Operators must use the etcd API, which enforces authentication and permissions.
         ServesOperators = false,
     };

@@ -29,10 +29,11 @@ internal sealed class BackupFolder
 
     /// <summary>Verifies every file, and reports the revisions that can be restored.</summary>
     /// <exception cref="IOException">There is no backup, or a file is damaged or missing.</exception>
-    public static void Examine(string folder, string format, ToolOutput output, CancellationToken cancellationToken)
+    public static void Examine(BackupSource source, string format, ToolOutput output, CancellationToken cancellationToken)
     {
+        string folder = source.Place;
         BackupReport report = BackupReport.Examine(
-            BackupSource.Reader(BackupReader.TargetOf(folder, null), output, cancellationToken),
+            BackupSource.Reader(BackupReader.TargetOf(folder, null), output, cancellationToken).With(source.Keys),
             (done, total) => output.Progress("checking", done, total));
         JsonObject found = new()
         {
@@ -51,7 +52,10 @@ internal sealed class BackupFolder
         if (report.Ranges.Count == 0)
             throw new IOException($"{UrlText.Redact(folder)} is a directory, and holds no backup that can be restored.");
         if (report.Defects.Count > 0)
-            throw new IOException($"{UrlText.Redact(folder)} has files that are damaged or missing. The revisions that are listed do not need them.");
+        {
+            throw new IOException(
+                $"{UrlText.Redact(folder)} has files that are damaged or missing, or need another key. The listed revisions do not need them.");
+        }
     }
 
     public static string? Describe(RestorePoint? point) =>
@@ -125,7 +129,7 @@ internal sealed class BackupFolder
             Time = BackupFlags.Time(_time.Name, parsed.GetValue(_time)),
             History = parsed.GetValue(_history),
         };
-        return RestorePoint.Find(options, TimeProvider.System, BackupSource.Reporter(output), cancellationToken);
+        return RestorePoint.Find(options, TimeProvider.System, BackupSource.Reporter(output), source.Keys, cancellationToken);
     }
 
     private static string Text(DateTimeOffset time) => time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);

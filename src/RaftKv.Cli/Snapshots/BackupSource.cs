@@ -1,37 +1,43 @@
 using RaftKv.Backups;
+using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
 
 namespace RaftKv.Cli.Snapshots;
 
-/// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file in a bucket is downloaded first.</summary>
-internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? download = null) : IDisposable
+/// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file is downloaded and decrypted first.</summary>
+internal sealed class BackupSource(string place, bool isFolder, BackupKeys keys, DirectoryInfo? download = null) : IDisposable
 {
+    private DecryptedFile? _decrypted;
+
     /// <summary>A local path, or the URL of a folder.</summary>
-    public string Place => place;
+    public string Place => _decrypted?.Path ?? place;
 
     public bool IsFolder => isFolder;
 
+    public BackupKeys Keys => keys;
+
     /// <exception cref="SettingsException">It is one file of a backup chain, which cannot be used alone.</exception>
-    public static BackupSource Open(string given, ToolOutput output, CancellationToken cancellationToken)
+    public static BackupSource Open(string given, BackupKeys keys, ToolOutput output, CancellationToken cancellationToken)
     {
         if (!BucketUrl.Is(given))
         {
             if (Directory.Exists(given))
-                return new BackupSource(given, isFolder: true);
+                return new BackupSource(given, isFolder: true, keys);
             RequireNoPartOfChain(given, Path.GetFileName(given), () => Path.GetDirectoryName(Path.GetFullPath(given)));
-            return new BackupSource(given, isFolder: false);
+            return new BackupSource(given, isFolder: false, keys) { _decrypted = DecryptedFile.Open(given, given, keys) };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
         if (BucketFile.Of(given) is not { } file || Reader(BucketUrl.Open(given), output, cancellationToken).List().Count > 0)
-            return new BackupSource(given, isFolder: true);
+            return new BackupSource(given, isFolder: true, keys);
         RequireNoPartOfChain(file.ToString(), file.Name, file.Folder.ToString);
         DirectoryInfo download = ScratchFolder.Create("download");
         try
         {
             string path = Path.Combine(download.FullName, "snapshot");
             file.Download(Reader(file.Folder, output, cancellationToken), path);
-            return new BackupSource(path, isFolder: false, download);
+            return new BackupSource(path, isFolder: false, keys, download) { _decrypted = DecryptedFile.Open(path, file.ToString(), keys) };
         }
         catch
         {
@@ -46,7 +52,11 @@ internal sealed class BackupSource(string place, bool isFolder, DirectoryInfo? d
     public static BackupReader Reader(IBackupTarget target, ToolOutput output, CancellationToken cancellationToken) =>
         new(target, TimeProvider.System, Reporter(output), cancellationToken);
 
-    public void Dispose() => download?.Delete(recursive: true);
+    public void Dispose()
+    {
+        _decrypted?.Dispose();
+        download?.Delete(recursive: true);
+    }
 
     private static void RequireNoPartOfChain(string file, string name, Func<string?> folder)
     {

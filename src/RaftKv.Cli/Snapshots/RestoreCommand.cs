@@ -15,7 +15,7 @@ using Command = System.CommandLine.Command;
 namespace RaftKv.Cli.Snapshots;
 
 /// <summary><c>raftkv snapshot restore</c>: creates data directories for servers or applications from an etcd snapshot or from backups.</summary>
-internal sealed class RestoreCommand(ToolOutput output)
+internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
 {
     // Prevents an overflow when the existing and future revisions are added.
     private const long BumpMax = long.MaxValue / 2;
@@ -84,7 +84,7 @@ internal sealed class RestoreCommand(ToolOutput output)
         command.SetAction(async (parsed, cancellationToken) =>
         {
             RequireFittingFlags(parsed);
-            using BackupSource source = BackupSource.Open(parsed.GetValue(_file)!, output, cancellationToken);
+            using BackupSource source = BackupSource.Open(parsed.GetValue(_file)!, keys.Read(parsed), output, cancellationToken);
             if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
             RestorePoint? point = _backups.Find(parsed, source, output, cancellationToken);
@@ -93,7 +93,7 @@ internal sealed class RestoreCommand(ToolOutput output)
                 : (await ForServersAsync(parsed, source.Place, cancellationToken), null);
             output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
         });
-        return command;
+        return keys.AddTo(command);
     }
 
     private void RequireFittingFlags(ParseResult parsed)

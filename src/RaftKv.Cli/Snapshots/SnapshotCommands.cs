@@ -6,6 +6,7 @@ using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Settings;
 using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
 using RaftKv.EtcdFiles.Snapshots;
 using RaftKv.Storage.Mvcc;
 
@@ -14,14 +15,15 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary><c>raftkv snapshot</c>: the snapshot commands of etcd's tools, for both etcd snapshots and store backups.</summary>
 internal static class SnapshotCommands
 {
-    public static Command Create(ToolOutput output, ClusterOptions cluster) => new("snapshot", "save, inspect and restore snapshots and backups")
-    {
-        Save(output, cluster),
-        Status(output),
-        new RestoreCommand(output).Create(),
-    };
+    public static Command Create(ToolOutput output, ClusterOptions cluster, BackupKeyFiles keys) =>
+        new("snapshot", "save, inspect and restore snapshots and backups")
+        {
+            Save(output, cluster, keys),
+            Status(output, keys),
+            new RestoreCommand(output, keys).Create(),
+        };
 
-    private static Command Save(ToolOutput output, ClusterOptions options)
+    private static Command Save(ToolOutput output, ClusterOptions options, BackupKeyFiles keys)
     {
         Argument<string> file = new("file") { Description = "the path or URL of the file to write; it is written atomically" };
         Option<bool> isStale = new("--serializable")
@@ -29,11 +31,17 @@ internal static class SnapshotCommands
             Description = "applications: save the member's local copy; works without a quorum, but may be stale",
         };
         Command command = new("save", "save the data of a running member to a file") { file, isStale };
-        return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
+        return options.Bind(keys.AddTo(command), async (cluster, parsed, format, cancellationToken) =>
         {
             string path = parsed.GetValue(file)!;
             void Tell(long done, long total) => output.Progress("saving", done, total);
-            Task FillAsync(FileStream part) => cluster.BackupAsync(part, parsed.GetValue(isStale), Tell, cancellationToken);
+            BackupKey? key = keys.Read(parsed).Current;
+            async Task FillAsync(FileStream part)
+            {
+                await using EncryptingStream? encrypted = key is null ? null : new(part, key);
+                await cluster.BackupAsync(encrypted ?? (Stream)part, parsed.GetValue(isStale), Tell, cancellationToken).ConfigureAwait(false);
+                encrypted?.Complete();
+            }
             long bytes;
             try
             {
@@ -60,17 +68,17 @@ internal static class SnapshotCommands
         return (place, new FileInfo(place).Length);
     }
 
-    private static Command Status(ToolOutput output)
+    private static Command Status(ToolOutput output, BackupKeyFiles keys)
     {
         Argument<string> file = new("file") { Description = "path or URL of an etcd snapshot or database, a backup, or a backup folder" };
         Option<string> format = ToolOutput.Format();
         Command command = new("status", "summarize a snapshot or a backup") { file, format };
         command.SetAction((parsed, cancellationToken) => Task.Run(() =>
         {
-            using BackupSource source = BackupSource.Open(parsed.GetValue(file)!, output, cancellationToken);
+            using BackupSource source = BackupSource.Open(parsed.GetValue(file)!, keys.Read(parsed), output, cancellationToken);
             if (source.IsFolder)
             {
-                BackupFolder.Examine(source.Place, parsed.GetValue(format)!, output, cancellationToken);
+                BackupFolder.Examine(source, parsed.GetValue(format)!, output, cancellationToken);
                 return;
             }
             if (StoreBackupFile.IsOne(source.Place))
@@ -94,7 +102,7 @@ internal static class SnapshotCommands
             output.WriteLine(string.Create(
                 CultureInfo.InvariantCulture, $"{status.Hash:x}, {status.Revision}, {status.TotalKeys}, {status.TotalBytes}"));
         }, cancellationToken));
-        return command;
+        return keys.AddTo(command);
     }
 
     // Runs the same check as a restore.

@@ -88,6 +88,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             AttestationInterval = options.AttestationInterval,
             Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrUrl(backup.Folder) } : null,
             Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrUrl(restore.Folder) } : null,
+            BackupEncryptionKey = options.BackupEncryptionKey,
+            PreviousBackupEncryptionKey = options.PreviousBackupEncryptionKey,
             TimeProvider = options.TimeProvider,
             LeaseTimeProvider = options.LeaseTimeProvider,
             LoggerFactory = logs,

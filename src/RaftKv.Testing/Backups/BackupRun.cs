@@ -13,7 +13,7 @@ namespace RaftKv.Testing.Backups;
 /// <remarks>
 /// Its steps are clients' actions that begin with <c>backup</c>:
 /// <code>
-/// on seeks|streams        members save backups, to a target whose streams can seek or not
+/// on seeks|streams [keys] members save backups, to a target whose streams can seek or not; see SimulatedKeys
 /// target fault millis     see SimulatedTarget.Fault
 /// archive                 the target archives all full backups
 /// clock hours millis      the member's wall clock is wrong
@@ -32,11 +32,11 @@ internal sealed class BackupRun
     private int _faults;
     private bool _areObjectsSound = true;
 
-    public BackupRun(Workload workload, bool canSeek, int sessionsMax)
+    public BackupRun(Workload workload, bool canSeek, string? keys, int sessionsMax)
     {
         (_workload, _random) = (workload, workload.Cluster.Random.Fork("restores"));
         DateTimeOffset start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
-        SimulatedTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek };
+        SimulatedTarget target = new(workload.Cluster.Random.Fork("target")) { CanSeek = canSeek, Keys = new(keys) };
         Site = new BackupSite(workload.Cluster, target, new StateLedger(null, sessionsMax), start)
         {
             IsTrusted = node => workload.Trust(node).IsGiven,
@@ -51,7 +51,9 @@ internal sealed class BackupRun
         SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("backups");
         if (!random.Chance(scenario.Build == Builds.Last ? 0.7 : 0.1))
             return scenario;
-        List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}"), .. scenario.Steps];
+        SplittableRandom encryption = new SplittableRandom(scenario.Seed).Fork("encryption");
+        string keys = encryption.Chance(0.6) ? $" {SimulatedKeys.Modes[encryption.Next(SimulatedKeys.Modes.Count)]}" : "";
+        List<ScenarioStep> steps = [new(0, $"do b0 1 backup on {(random.Chance(0.5) ? "seeks" : "streams")}{keys}"), .. scenario.Steps];
         void Add(double perSecond, Func<FormattableString> draw)
         {
             for (int left = (int)(random.NextDouble() + (perSecond * scenario.RunMicros / 1e6)); left > 0; left--)
@@ -118,7 +120,9 @@ internal sealed class BackupRun
         try
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
-            return _faults == 0 && BackupState.Read(view) is { Full: { } full, Failure: null } state && state.GoodRevision == view.Revision
+            BackupState state = BackupState.Read(view);
+            Site.Target.Keys.RequireOneKey(state, Site.Target);
+            return _faults == 0 && state is { Full: { } full, Failure: null, HasMixedKeys: false } && state.GoodRevision == view.Revision
                 && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
         }
         catch (StorageException)

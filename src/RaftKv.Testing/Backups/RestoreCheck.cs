@@ -78,9 +78,11 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         Require(gone is null, $"{gone?.Name} was deleted {(gone?.DeletedAt - gone?.Time)?.TotalSeconds} s after it was saved.");
     }
 
-    public RestorePoint Find(RestoreOptions options) => RestorePoint.Find(options, new InstantScheduler(site.Now, random), null, default);
+    public RestorePoint Find(RestoreOptions options) =>
+        RestorePoint.Find(options, new InstantScheduler(site.Now, random), null, Target.Keys.Open(), default);
 
-    public BackupReport Examine() => BackupReport.Examine(new BackupReader(Target, new InstantScheduler(site.Now, random), null, default), null);
+    public BackupReport Examine() =>
+        BackupReport.Examine(new BackupReader(Target, new InstantScheduler(site.Now, random), null, default) { Keys = Target.Keys.Open() }, null);
 
     /// <summary>Compares a restored store with the state that the cluster had.</summary>
     public void Compare(RestorePoint point, MvccStore restored)

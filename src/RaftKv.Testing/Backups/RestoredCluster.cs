@@ -49,11 +49,7 @@ internal sealed class RestoredCluster : IDisposable
     public KeyValueStateMachine Machine => _machine!;
 
     /// <summary>The store, which begins to save backups when it is first used.</summary>
-    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, new KeyValueStoreOptions
-    {
-        ClusterId = _name, Peers = HasDrawnId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
-        LeaseTimeProvider = Node.Requests!.Time,
-    });
+    public KeyValueStore Store => _store ??= KeyValueStore.Over(Node.Requests!, Machine, Options(Site.Target.Keys.ForNextProcess()));
 
     public ReplicatedObject<CommandCounter> CommandCounter => _tally ??= Backups.CommandCounter.Open(Store);
 
@@ -79,6 +75,7 @@ internal sealed class RestoredCluster : IDisposable
         Task Begin() => new BootstrapRestore(Node.Requests!, Machine, new KeyValueStoreOptions
         {
             Restore = restore, RequestBytesMax = 512 + random.Next(1024), TimeProvider = Site.Clock(Node),
+            BackupEncryptionKey = Site.Target.Keys.ForRestore.Current, PreviousBackupEncryptionKey = Site.Target.Keys.ForRestore.Previous,
         }, default).CompleteAsync();
 
         Task first = Begin();
@@ -124,6 +121,7 @@ internal sealed class RestoredCluster : IDisposable
             BackupState state = BackupState.Read(view);
             if (state is { LastGood: not null, Last: { } last } && Store.BackupStatus!.Failure is null)
                 RequireFullBackup(last);
+            Site.Target.Keys.RequireOneKey(state, Site.Target);
             rounds += state.Version > index && state is { Full: not null, Failure: null } && state.GoodRevision == view.Revision ? 1 : 0;
             index = Machine.Applied.Index.Value;
             return rounds == 2;
@@ -139,6 +137,12 @@ internal sealed class RestoredCluster : IDisposable
         _machine?.Dispose();
         (_machine, _store, _tally) = (null, null, null);
     }
+
+    private KeyValueStoreOptions Options((string? Current, string? Previous) keys) => new()
+    {
+        ClusterId = _name, Peers = HasDrawnId ? null : "replicas:7000", Backup = Site.Options(Node), TimeProvider = Site.Clock(Node),
+        LeaseTimeProvider = Node.Requests!.Time, BackupEncryptionKey = keys.Current, PreviousBackupEncryptionKey = keys.Previous,
+    };
 
     private void RequireFullBackup(BackupName last)
     {

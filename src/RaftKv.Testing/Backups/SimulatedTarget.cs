@@ -25,6 +25,8 @@ internal sealed class SimulatedTarget(SplittableRandom random) : IBackupTarget
 
     public bool CanSeek { get; set; } = true;
 
+    public SimulatedKeys Keys { get; init; } = new(null);
+
     public Task WriteAsync(string name, Stream content, CancellationToken cancellationToken) => throw Changed();
 
     public Task<Stream> OpenAsync(string name, CancellationToken cancellationToken) => Task.FromResult(Open(name, Throttle));

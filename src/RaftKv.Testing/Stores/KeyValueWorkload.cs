@@ -238,27 +238,29 @@ public sealed class KeyValueWorkload : Workload
     {
         if (_stores.TryGetValue(node.Id, out (IRaftNode Requests, KeyValueStore Store) known) && known.Requests == node.Requests)
             return known.Store;
-        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node));
+        KeyValueStore store = KeyValueStore.Over(node.Requests!, Machine(node), Options(node, _backups?.Site.Target.Keys.ForNextProcess()));
         StoreFeatureSetup.LimitResponses(Machine(node), StoreFeatures);
         _stores[node.Id] = (node.Requests!, store);
         return store;
     }
 
     // The small watch cache holds only some of the events that a watch has missed.
-    private KeyValueStoreOptions Options(SimulatedNode node) => new()
+    private KeyValueStoreOptions Options(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
     {
         RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, PatientRequestMicros),
         HistoryBytesMax = StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         Backup = _backups?.Site.Options(node),
+        BackupEncryptionKey = keys?.Current,
+        PreviousBackupEncryptionKey = keys?.Previous,
         TimeProvider = _backups?.Site.Clock(node) ?? TimeProvider.System,
         LeaseTimeProvider = node.Requests!.Time,
     };
 
     private Task BackupAsync(string[] step, SimulatedNode node, SplittableRandom random)
     {
-        if (step is ["on", var streams])
-            _backups = new BackupRun(this, canSeek: streams == "seeks", StoreFeatureSetup.SessionsMax(StoreFeatures));
+        if (step is ["on", var streams, .. var keys])
+            _backups = new BackupRun(this, canSeek: streams == "seeks", keys.FirstOrDefault(), StoreFeatureSetup.SessionsMax(StoreFeatures));
         else
             _backups?.Act(step, node, Store(node), random);
         return Task.CompletedTask;

@@ -40,4 +40,7 @@ internal static partial class BackupLog
     [LoggerMessage(239, LogLevel.Warning, "Node {Node} cannot delete old backup files and will retry. Saving and restoring are not affected: "
         + "{Failure}")]
     public static partial void PruningFailed(ILogger logger, NodeId node, string failure);
+
+    [LoggerMessage(229, LogLevel.Warning, "Node {Node} and the leader disagree about backup encryption. {Mismatch}")]
+    public static partial void KeyMismatch(ILogger logger, NodeId node, string mismatch);
 }

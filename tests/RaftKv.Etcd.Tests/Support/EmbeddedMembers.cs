@@ -27,6 +27,8 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public bool ServesOperators { get; init; } = true;
 
+    public string? BackupEncryptionKey { get; init; }
+
     public string AddressOf(int member) => _founders[new NodeId(member)].ToString()!;
 
     /// <summary>Founds the cluster. The tool is told of the first member only.</summary>
@@ -56,6 +58,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
             SharedSecret = SharedSecret,
             Certificates = Certificates?.Invoke(member),
             ServesOperators = ServesOperators,
+            BackupEncryptionKey = BackupEncryptionKey,
             LogSegmentBytes = 4 * 1024 * 1024,
             RequestTimeout = TimeSpan.FromSeconds(30),
         });

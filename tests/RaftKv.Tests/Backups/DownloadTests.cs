@@ -172,7 +172,7 @@ public sealed class DownloadTests
         ManualTime clock = new();
         UnreliableTarget target = new(new FolderTarget(site.Folder)) { BeforeRequest = (_, _) => clock.Advance(TimeSpan.FromSeconds(10)) };
 
-        RestorePoint.Find(new RestoreOptions { Target = target }, _time, new RestoreReporter(clock, _reports.Add, Assert.Fail), default)
+        RestorePoint.Find(new RestoreOptions { Target = target }, _time, new RestoreReporter(clock, _reports.Add, Assert.Fail), null, default)
             .Restore(new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), LogSegmentBytes = 64 * 1024 });
 
         Assert.Collection(

@@ -119,6 +119,8 @@ internal static class FlagTable
         new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
         new("backup-full-interval", FlagKind.Duration, $"{new BackupOptions().FullInterval.TotalHours}h", "how often the whole store is saved"),
         new("backup-keep", FlagKind.Number, $"{new BackupOptions().Keep}", "how many full backups are kept, with the changes since"),
+        new("backup-encryption-key-file", FlagKind.Text, "", "a file with the key that encrypts backups, and decrypts them for a restore"),
+        new("previous-backup-encryption-key-file", FlagKind.Text, "", "a file with the old key, while you rotate it"),
         new("restore-folder", FlagKind.Text, "", "a folder or bucket URL to restore into a new cluster; ignored once it has held a key"),
         new("restore-revision", FlagKind.Number, "0", "the last revision to restore; 0 for the newest"),
         new("restore-time", FlagKind.Text, "", "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z"),

@@ -1,3 +1,4 @@
+using RaftKv.Encryption;
 using RaftKv.Node.Threads;
 
 namespace RaftKv.Backups;
@@ -12,6 +13,7 @@ internal sealed class BackupReader
     private readonly BackupThreads _threads;
     private readonly TargetRetry _retry;
     private readonly CancellationToken _cancellation;
+    private bool _hasReadPlainFile;
 
     /// <param name="target">The backup target.</param>
     /// <param name="time">Selects the scheduler for threads and pauses.</param>
@@ -30,12 +32,24 @@ internal sealed class BackupReader
         _retry = new TargetRetry(_threads, reporter, timeoutClock);
     }
 
+    private BackupReader(BackupReader other, BackupKeys keys) =>
+        (_target, _threads, _retry, _cancellation, Reporter, Keys) =
+            (other._target, other._threads, other._retry, other._cancellation, other.Reporter, keys);
+
     public RestoreReporter? Reporter { get; }
+
+    public BackupKeys Keys { get; init; } = BackupKeys.None;
+
+    /// <summary>The key ID of the file that was read last, or 0 if it was plain.</summary>
+    public long LastKeyId { get; private set; }
 
     public static IBackupTarget TargetOf(string? folder, IBackupTarget? target) =>
         target ?? (BucketUrl.Is(folder)
             ? BucketUrl.Open(folder)
             : new FolderTarget(folder ?? throw new ArgumentException("Backups need a folder or a target.", nameof(folder))));
+
+    /// <summary>Returns a reader that also has the given keys.</summary>
+    public BackupReader With(BackupKeys keys) => new(this, Keys.Union(keys));
 
     public IReadOnlyList<string> List() => _retry.Run(ListOnce, static () => "Cannot list the backups", _cancellation);
 
@@ -47,7 +61,7 @@ internal sealed class BackupReader
             destination.Write(piece.Span);
     }
 
-    /// <inheritdoc cref="BackupFrames.Read"/>
+    /// <inheritdoc cref="BackupFile.Read" path="/*[not(self::param)]"/>
     public IEnumerable<ReadOnlyMemory<byte>> Read(BackupName name)
     {
         using Download download = new(_target, name, _retry, _cancellation);
@@ -89,12 +103,20 @@ internal sealed class BackupReader
     private static void Close((Download Download, Task Ahead) file) =>
         _ = file.Ahead.ContinueWith(_ => file.Download.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
-    private static IEnumerable<ReadOnlyMemory<byte>> Verified(BackupName name, Download download)
+    private IEnumerable<ReadOnlyMemory<byte>> Verified(BackupName name, Download download)
     {
         using IEnumerator<ReadOnlyMemory<byte>> pieces = download.Pieces().GetEnumerator();
         using PieceStream file = new(pieces);
-        foreach (ReadOnlyMemory<byte> piece in BackupFrames.Read(name, file))
+        foreach (ReadOnlyMemory<byte> piece in BackupFile.Read(name, file, Keys, keyId => NoteKey(name, keyId)))
             yield return piece;
+    }
+
+    // Plain files stay readable, so that a chain can become encrypted. Anyone who can write to the target could forge one, so report the first.
+    private void NoteKey(BackupName name, long keyId)
+    {
+        if (keyId == 0 && Keys.Current is not null && !_hasReadPlainFile)
+            Reporter?.Warn($"{name} is not encrypted, so the key does not prove that it is authentic.");
+        (LastKeyId, _hasReadPlainFile) = (keyId, _hasReadPlainFile || keyId == 0);
     }
 
     private IReadOnlyList<string> ListOnce()

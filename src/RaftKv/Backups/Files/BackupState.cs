@@ -54,6 +54,12 @@ internal sealed record BackupState
     /// <inheritdoc cref="HistoryReplacement.SharedRevision"/>
     public long SharedRevision { get; init; }
 
+    /// <summary>The ID of the encryption key of <see cref="Last"/>, or 0 if it is plain. A new history inherits it.</summary>
+    public long KeyId { get; init; }
+
+    /// <summary>Whether the key has changed since <see cref="Full"/> began, so that the newest state needs more than the current key.</summary>
+    public bool HasMixedKeys { get; init; }
+
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
     public static BackupState Read(MvccReadTransaction view) => view.GetBlob(Blob.Span) is { } blob ? Decode(blob) : new BackupState();
 
@@ -87,6 +93,8 @@ internal sealed record BackupState
                 SharedRevision = reader.Varint(long.MaxValue),
             };
         }
+        if (!reader.Complete)
+            state = state with { KeyId = reader.Fixed(), HasMixedKeys = reader.Byte() != 0 };
         return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
 
@@ -107,6 +115,11 @@ internal sealed record BackupState
         writer.Varint(FullAge.Ticks);
         writer.Fixed((long)Origin);
         writer.Varint(SharedRevision);
+        // Without encryption the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
+        if (KeyId == 0 && !HasMixedKeys)
+            return;
+        writer.Fixed(KeyId);
+        writer.Byte(HasMixedKeys ? (byte)1 : (byte)0);
     });
 
     private static string Text(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);

@@ -1,20 +1,10 @@
 namespace RaftKv.Backups;
 
 /// <summary>A read-only, forward-only stream over lazily produced chunks.</summary>
-internal sealed class PieceStream(IEnumerator<ReadOnlyMemory<byte>> pieces) : Stream
+internal sealed class PieceStream(IEnumerator<ReadOnlyMemory<byte>> pieces) : SequentialStream
 {
     private ReadOnlyMemory<byte> _rest;
     private volatile bool _isClosed;
-
-    public override bool CanRead => true;
-
-    public override bool CanSeek => false;
-
-    public override bool CanWrite => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
     public override int Read(Span<byte> buffer)
     {
@@ -27,23 +17,6 @@ internal sealed class PieceStream(IEnumerator<ReadOnlyMemory<byte>> pieces) : St
         _rest = _rest[count..];
         return count;
     }
-
-    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
-
-    public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) => new(Read(buffer.Span));
-
-    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
-        Task.FromResult(Read(buffer, offset, count));
-
-    public override void Flush()
-    {
-    }
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {

@@ -16,6 +16,12 @@ internal sealed class RestoreReporter(TimeProvider time, Action<string> inform, 
 
     public void Retry(string warning) => Report(ref _retryAt, () => warn(warning));
 
+    public void Warn(string warning)
+    {
+        lock (_lock)
+            warn(warning);
+    }
+
     private void Report(ref long? reportedAt, Action report)
     {
         lock (_lock)

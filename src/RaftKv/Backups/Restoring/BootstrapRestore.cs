@@ -119,7 +119,10 @@ internal sealed class BootstrapRestore(
     private async Task SendAsync(RestoreOptions restore, LoadProgress? progress)
     {
         RestoreReporter reporter = new(_threads.Scheduler, Tell, Warn);
-        BackupReader place = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken);
+        BackupReader place = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
+        {
+            Keys = restore.ReadKeys().Union(options.ReadBackupKeys()),
+        };
         BackupCatalog catalog = new(place);
         RestorePlan plan = progress is null ? catalog.Choose(restore, options.TimeProvider.GetUtcNow()) : Resume(catalog, progress);
         if (plan.Warning is { } warning)

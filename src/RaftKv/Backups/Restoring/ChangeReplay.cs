@@ -41,8 +41,8 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     }
 
     /// <summary>Makes the state durable.</summary>
-    /// <param name="history">The ID of the old cluster's backup history.</param>
-    public void Complete(ulong history)
+    /// <param name="history">The old cluster's backup history and key ID.</param>
+    public void Complete(BackupState history)
     {
         if (revision > _batch.Revision)
             _batch.SkipRevisions(revision - _batch.Revision);

@@ -17,10 +17,10 @@ internal static class RestoredState
         ClockRecord.ForgetWallClocks(batch);
         batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(MemberRecord)));
         if (batch.GetBlob(BackupState.Blob.Span) is { } state)
-            SetHistory(batch, BackupState.Decode(state).History);
+            SetHistory(batch, BackupState.Decode(state));
     }
 
-    /// <summary>Records the ID of the old cluster's backup history. The new cluster derives its own from it.</summary>
-    public static void SetHistory(MvccWriteTransaction batch, ulong history) =>
-        StoreTables.PutRecord(batch, KeyRange.Bytes(BackupState.RecordName), new BackupState { History = history }.Encode().Span);
+    /// <summary>Records the old cluster's backup history, from which the new cluster derives its own, and the key that it must know to save.</summary>
+    public static void SetHistory(MvccWriteTransaction batch, BackupState old) => StoreTables.PutRecord(
+        batch, KeyRange.Bytes(BackupState.RecordName), new BackupState { History = old.History, KeyId = old.KeyId }.Encode().Span);
 }

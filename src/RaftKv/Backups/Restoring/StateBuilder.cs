@@ -28,7 +28,7 @@ internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOpt
                 progress?.Invoke(done + 1, changes.Count + 1);
                 Apply(replay, file, Reported(content, size => $"has applied {done} of {changes.Count} change files, and has read {size} of {file}"));
             }
-            replay.Complete(plan.History.Id);
+            replay.Complete(new BackupState { History = plan.History.Id, KeyId = place.LastKeyId });
             progress?.Invoke(changes.Count + 1, changes.Count + 1);
             return store;
         }

@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Calls;
+using RaftKv.Encryption;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
@@ -14,14 +15,15 @@ internal sealed class BackupJob
     private readonly Lock _lock = new();
     private readonly StoreReader _reader;
     private readonly IBackupTarget _target;
+    private readonly BackupKeys _keys;
     private readonly BackupThreads _threads;
     private readonly BackupThrottle _pace;
     private readonly long _start;
     private (MvccStore Store, IDisposable View)? _held;
 
-    public BackupJob(IBackupTarget target, StoreReader reader, BackupThreads threads)
+    public BackupJob(IBackupTarget target, BackupKeys keys, StoreReader reader, BackupThreads threads)
     {
-        (_target, _reader, _threads, _start) = (target, reader, threads, threads.Time.GetTimestamp());
+        (_target, _keys, _reader, _threads, _start) = (target, keys, reader, threads, threads.Time.GetTimestamp());
         _pace = new BackupThrottle(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
     }
 
@@ -154,7 +156,7 @@ internal sealed class BackupJob
     /// <param name="findDefect">Checks the source data before the view is released. Returns a description of the defect, or null.</param>
     public async Task SaveAsync(string name, IEnumerable<ReadOnlyMemory<byte>> content, Func<string?>? findDefect = null)
     {
-        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFrames.Write(name, Paced(content)).GetEnumerator())
+        using (IEnumerator<ReadOnlyMemory<byte>> frames = BackupFile.Write(name, Paced(content), _keys).GetEnumerator())
         using (PieceStream stream = new(frames))
             await _threads.Wait(_target.WriteAsync(name, stream, _cancellation.Token), _cancellation.Token);
         string? defect = findDefect?.Invoke();
@@ -164,7 +166,7 @@ internal sealed class BackupJob
         try
         {
             using Stream file = await OpenAsync(name).InPlace() ?? throw new IOException($"{name} was written to {_target}, but is not there.");
-            foreach (ReadOnlyMemory<byte> _ in BackupFrames.Read(name, file))
+            foreach (ReadOnlyMemory<byte> _ in BackupFile.Read(name, file, _keys))
                 Step();
         }
         catch (InvalidDataException damage)
@@ -173,7 +175,10 @@ internal sealed class BackupJob
         }
     }
 
-    public IEnumerable<ReadOnlyMemory<byte>> Paced(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
+    /// <summary>Returns the verified content of an open file, at the pace of the job.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Paced(BackupFile.Read(name, bytes, _keys));
+
+    private IEnumerable<ReadOnlyMemory<byte>> Paced(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
     {
         Step();
         return piece;

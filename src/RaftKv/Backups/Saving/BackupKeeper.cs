@@ -32,6 +32,7 @@ internal sealed class BackupKeeper : IDisposable
     private readonly BackupSettings _settings;
     private readonly BackupThreads _threads;
     private readonly Func<BackupWriter> _beginTerm;
+    private readonly EncryptionWatch _encryption;
     private readonly ITimer _passes;
     private readonly Lock _lock = new();
     private BackupWriter? _writer;
@@ -52,6 +53,7 @@ internal sealed class BackupKeeper : IDisposable
         settings.WarnOfPlace();
         machine.Journal = new TableJournal(BackupState.RecordName);
         _threads = new BackupThreads(node.Time);
+        _encryption = new EncryptionWatch(node, settings, _threads, ReadState);
         _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan pass = settings.Interval / 2 < PassMax ? settings.Interval / 2 : PassMax;
         _passes = node.Time.CreateTimer(static self => ((BackupKeeper)self!).Pass(), this, pass, pass);
@@ -72,7 +74,7 @@ internal sealed class BackupKeeper : IDisposable
                 IsOverdue = isOverdue,
                 Failure = isOverdue && _node.Status is { Raft.Configuration.Identity: 0, StopReason: null } && _node.Leader is not null
                     ? "The cluster's format is too old for backups: upgrade all members, and activate the format."
-                    : state.Failure ?? (state is { Full: null, LastGood: not null } ? Gap : null),
+                    : state.Failure ?? _encryption.FindMismatch(state) ?? (state is { Full: null, LastGood: not null } ? Gap : null),
                 FailedAt = state.FailedAt,
                 PruningFailure = Volatile.Read(ref _writer)?.Pruner.Failure,
             };
@@ -146,6 +148,7 @@ internal sealed class BackupKeeper : IDisposable
     public void Dispose()
     {
         _passes.Dispose();
+        _encryption.Dispose();
         Task ended;
         lock (_lock)
         {

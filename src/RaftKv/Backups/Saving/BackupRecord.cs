@@ -33,7 +33,10 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
             ulong family = (state.History != 0 ? state.History : (ulong)node.DrawNumber()) >> 32;
             // A cluster that is restored under another name may be a restore drill, so it must not replace the original cluster's history.
             ulong origin = hasSameName ? state.History : 0;
-            state = new BackupState { Version = state.Version, History = (family << 32) | own, Origin = origin, SharedRevision = compacted };
+            state = new BackupState
+            {
+                Version = state.Version, History = (family << 32) | own, Origin = origin, SharedRevision = compacted, KeyId = state.KeyId,
+            };
         }
         else if (hasSameName)
         {
@@ -52,6 +55,7 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
         History = ((ulong)node.DrawNumber() << 32) | (uint)state.History,
         Origin = state.History,
         SharedRevision = sharedRevision,
+        KeyId = state.KeyId,
     });
 
     /// <exception cref="RaftKvException">Another leader has taken over, or the cluster cannot commit.</exception>

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using RaftKv.Encryption;
 using RaftKv.Housekeeping;
 
 namespace RaftKv.Backups;
@@ -7,6 +8,8 @@ namespace RaftKv.Backups;
 internal sealed class BackupSettings(KeyValueStoreOptions store, BackupOptions options)
 {
     public IBackupTarget Target { get; } = BackupReader.TargetOf(options.Folder, options.Target);
+
+    public BackupKeys Keys { get; } = store.ReadBackupKeys();
 
     public TimeSpan Interval { get; } = options.Interval;
 

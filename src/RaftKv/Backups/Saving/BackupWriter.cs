@@ -74,7 +74,7 @@ internal sealed class BackupWriter
 
     private NodeId Self => _node.Status.NodeId;
 
-    public BackupJob NewJob() => new(_settings.Target, _reader, _threads);
+    public BackupJob NewJob() => new(_settings.Target, _settings.Keys, _reader, _threads);
 
     /// <summary>Saves what has changed, and begins a full backup if one is due.</summary>
     /// <param name="job">The job that runs the round.</param>
@@ -91,7 +91,7 @@ internal sealed class BackupWriter
         {
             BackupState before = await _record.ClaimAsync().InPlace();
             long timestamp = _settings.Timestamp;
-            BackupState state = TakeCheck(TakeFull(Age(before, timestamp)));
+            BackupState state = TakeCheck(TakeFull(Age(await EncryptionCheck.AdoptAsync(before, _settings.Keys, job).InPlace(), timestamp)));
             bool isBusy = _hasSaved || state.Last?.Revision != _reader.Use(static store => store.Revision);
             TargetAudit? audit = null;
             if (await IsAuditDueAsync(job, state, isBusy, isLast).InPlace())
@@ -102,6 +102,8 @@ internal sealed class BackupWriter
                 return before;
             state = await _record.WriteAsync(state with { Failure = _fullFailure, FailedAt = _fullFailure is null ? null : began }).InPlace();
             (_recordedAt, _verified) = (timestamp, null);
+            if (state.KeyId != before.KeyId && (before.Last is not null || before.KeyId != 0))
+                BackupLog.Gap(_settings.Logger, Self, EncryptionCheck.DescribeChange(before.KeyId, state.KeyId));
             if (_full is { Job.Running: null } due)
                 due.Start();
             if (audit is not null && !isLast)
@@ -179,7 +181,7 @@ internal sealed class BackupWriter
             return state;
         if (name.Generation != 0)
             state = state with { Generation = name.Generation, FullAge = _verified.Job.Elapsed };
-        return state with { Full = name };
+        return state with { Full = name, HasMixedKeys = false };
     }
 
     private BackupState TakeCheck(BackupState state)
@@ -247,7 +249,7 @@ internal sealed class BackupWriter
         bool isPlanned = state.Generation == 0 || state.FullAge >= _settings.FullInterval;
         bool mayBegin = _full is null && (isLast || _node.Time.GetElapsedTime(_rest.Since) >= _rest.Time);
         FullBackup? full = null;
-        if (mayBegin && (last is null || state.Full is null || (isChanged && isPlanned && !isLast)))
+        if (mayBegin && (last is null || state.Full is null || (!isLast && ((isChanged && isPlanned) || state.HasMixedKeys))))
         {
             if (last is null && state.Last is { } outrun)
                 BackupLog.Gap(_settings.Logger, Self, $"revisions {outrun.Revision + 1} to {source.CompactedRevision} were compacted unsaved");

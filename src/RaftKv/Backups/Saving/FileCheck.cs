@@ -99,7 +99,7 @@ internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob,
                 if (file is null || name == onlyOpened)
                     continue;
                 if (!file.CanSeek)
-                    _bytesRead += job.Paced(BackupFrames.Read(name, file)).Sum(static piece => (long)piece.Length);
+                    _bytesRead += job.ReadFile(name, file).Sum(static piece => (long)piece.Length);
                 else if (!BackupFrames.HasEnd(file))
                     throw new InvalidDataException("it is cut off");
             }

@@ -44,7 +44,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
         {
             long after = Math.Max(rival.From, own.CompactedRevision);
             using Stream? file = await OpenUnlessArchivedAsync(rival).InPlace();
-            if (file is not null && ChangeEntries.Conflict(job.Paced(BackupFrames.Read(rival, file)), own.Versions(after), after, rival.Revision))
+            if (file is not null && ChangeEntries.Conflict(job.ReadFile(rival, file), own.Versions(after), after, rival.Revision))
                 return true;
         }
         return false;

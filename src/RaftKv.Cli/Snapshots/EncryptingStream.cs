@@ -1,0 +1,43 @@
+using RaftKv.Encryption;
+
+namespace RaftKv.Cli.Snapshots;
+
+/// <summary>Encrypts a download on its way to the disk, unless the member has already encrypted it. It does not own the file.</summary>
+internal sealed class EncryptingStream(Stream file, BackupKey key) : SequentialStream
+{
+    private readonly FileEncryptor _encryptor = new(key, EncryptedFormat.SingleFileName);
+    private bool? _isEncrypted;
+
+    public override bool CanWrite => true;
+
+    // A member sends the header of an encrypted file in one piece.
+    public override void Write(ReadOnlySpan<byte> buffer)
+    {
+        if (_isEncrypted is null && (_isEncrypted = buffer.StartsWith(EncryptedFormat.Start)) == false)
+            file.Write(_encryptor.Header.Span);
+        if (_isEncrypted == true)
+            file.Write(buffer);
+        else
+            WriteAll(_encryptor.Add(buffer.ToArray()));
+    }
+
+    /// <summary>Writes the end of the file. Without it, the file counts as truncated.</summary>
+    public void Complete()
+    {
+        if (_isEncrypted == false)
+            WriteAll(_encryptor.Finish());
+    }
+
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing)
+            _encryptor.Dispose();
+        base.Dispose(disposing);
+    }
+
+    private void WriteAll(IEnumerable<ReadOnlyMemory<byte>> chunks)
+    {
+        foreach (ReadOnlyMemory<byte> chunk in chunks)
+            file.Write(chunk.Span);
+    }
+}

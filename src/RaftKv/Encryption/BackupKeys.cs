@@ -1,0 +1,52 @@
+using RaftKv.Node.Workers;
+
+namespace RaftKv.Encryption;
+
+/// <summary>The key that encrypts new backups, and all keys that may decrypt existing ones.</summary>
+internal sealed class BackupKeys
+{
+    private const int LengthMin = 32;
+
+    private readonly BackupKey[] _all;
+
+    /// <param name="current">The key for new files, or null to write plain files.</param>
+    /// <param name="previous">A key that is used only for reading, or null.</param>
+    public BackupKeys(string? current, string? previous)
+    {
+        _all = [.. new[] { current, previous }.OfType<string>().Select(static text => new BackupKey(text))];
+        Current = current is null ? null : _all[0];
+    }
+
+    private BackupKeys(BackupKey? current, BackupKey[] all) => (Current, _all) = (current, all);
+
+    public static BackupKeys None { get; } = new(current: null, previous: null);
+
+    public BackupKey? Current { get; }
+
+    /// <summary>The ID of <see cref="Current"/>, or 0 if new files are not encrypted.</summary>
+    public long CurrentId => Current?.Id ?? 0;
+
+    public bool IsEmpty => _all.Length == 0;
+
+    /// <summary>Validates a configured key. The message never includes the key.</summary>
+    public static string? Mistake(string setting, string? key) => key switch
+    {
+        null => null,
+        _ when key.Trim().Length < LengthMin => $"{setting} must have {LengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
+        _ when SecretCheck.IsPlaceholder(key) =>
+            $"{setting} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",
+        _ => null,
+    };
+
+    public BackupKey? Find(long id) => Array.Find(_all, key => key.Id == id);
+
+    /// <summary>Whether these keys can read a file with the given key ID.</summary>
+    public bool CanRead(long id) => id == 0 || Find(id) is not null;
+
+    public BackupKeys Union(BackupKeys others) => new(Current ?? others.Current, [.. _all.Concat(others._all).DistinctBy(static key => key.Id)]);
+
+    /// <summary>Describes a key that is not among these, in a phrase that follows "is encrypted with".</summary>
+    public string DescribeMissing(long id) => $"key {BackupKey.Describe(id)}, but " + (IsEmpty
+        ? "no backup encryption key is set"
+        : $"the backup encryption key is {string.Join(" or ", _all.Select(static key => BackupKey.Describe(key.Id)))}");
+}

@@ -1,0 +1,73 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using static RaftKv.Encryption.EncryptedFormat;
+
+namespace RaftKv.Encryption;
+
+/// <summary>Encrypts one file incrementally. Each chunk that it returns is valid until the next is requested.</summary>
+internal sealed class FileEncryptor : IDisposable
+{
+    private readonly AesGcm _cipher;
+    private readonly byte[] _part = new byte[LengthBytes + PartBytes + TagBytes];
+    private int _filled;
+    private long _number;
+
+    public FileEncryptor(BackupKey key, string name)
+    {
+        byte[] header = new byte[HeaderBytes];
+        Start.CopyTo(header);
+        BinaryPrimitives.WriteInt64LittleEndian(header.AsSpan(KeyIdAt), key.Id);
+        RandomNumberGenerator.Fill(header.AsSpan(SaltAt..ChecksumAt));
+        BinaryPrimitives.WriteUInt32LittleEndian(header.AsSpan(ChecksumAt), Crc32C.Compute(header.AsSpan(..ChecksumAt)));
+        (Header, _cipher) = (header, key.CipherOf(name, header.AsSpan(SaltAt..ChecksumAt)));
+    }
+
+    /// <summary>The first bytes of the file.</summary>
+    public ReadOnlyMemory<byte> Header { get; }
+
+    /// <summary>Returns the encrypted file in chunks, or the content itself if there is no key.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> Encrypt(BackupKey? key, string name, IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        return key is null ? content : Chunks();
+
+        IEnumerable<ReadOnlyMemory<byte>> Chunks()
+        {
+            using FileEncryptor file = new(key, name);
+            foreach (ReadOnlyMemory<byte> chunk in content.SelectMany(file.Add).Prepend(file.Header).Concat(file.Finish()))
+                yield return chunk;
+        }
+    }
+
+    /// <summary>Adds content, and returns the parts that it completes.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Add(ReadOnlyMemory<byte> content)
+    {
+        while (!content.IsEmpty)
+        {
+            int count = Math.Min(content.Length, PartBytes - _filled);
+            content[..count].CopyTo(_part.AsMemory(LengthBytes + _filled));
+            content = content[count..];
+            _filled += count;
+            if (_filled == PartBytes)
+                yield return EncryptPart();
+        }
+    }
+
+    /// <summary>Returns the last part and the end mark.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> Finish()
+    {
+        yield return EncryptPart();
+        yield return End.ToArray();
+    }
+
+    public void Dispose() => _cipher.Dispose();
+
+    private ReadOnlyMemory<byte> EncryptPart()
+    {
+        (int length, _filled) = (_filled, 0);
+        Span<byte> content = _part.AsSpan(LengthBytes, length);
+        BinaryPrimitives.WriteInt32LittleEndian(_part, length);
+        Span<byte> nonce = Nonce(stackalloc byte[NonceBytes], _number++, isLast: length < PartBytes);
+        _cipher.Encrypt(nonce, content, content, _part.AsSpan(LengthBytes + length, TagBytes));
+        return _part.AsMemory(0, LengthBytes + length + TagBytes);
+    }
+}

@@ -1,0 +1,90 @@
+using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Etcd.Tests;
+
+/// <summary>The server and the tool with a backup encryption key.</summary>
+public sealed class BackupEncryptionTests : IDisposable
+{
+    private const string Key = "the key of the backups in these tests";
+
+    private readonly TemporaryFolder _folder = new();
+    private readonly string _withKey;
+
+    public BackupEncryptionTests()
+    {
+        File.WriteAllText(PathOf("key"), Key + "\n");
+        _withKey = $"--backup-encryption-key-file={PathOf("key")}";
+    }
+
+    [Fact]
+    [Long]
+    public async Task A_server_saves_encrypted_backups_and_the_tool_reads_them_and_its_snapshots_only_with_the_key()
+    {
+        (Seat seat, string backups, string snapshot) = (new(_folder.Path, "lost"), PathOf("backups"), PathOf("a.db"));
+        await using (await ServerRun.Here([.. seat.Flags(), $"--backup-folder={backups}", "--backup-interval=100ms", _withKey]).ServesAsync())
+        {
+            await seat.PutAsync("key");
+            await Tool.SucceedAsync("snapshot", "save", snapshot, $"--endpoints={seat.ClientUrl}", _withKey);
+            RestoreOptions saved = new() { Folder = backups, EncryptionKey = Key };
+            await Until.True(() => BackupReport.Examine(saved).Ranges is [.., { LastRevision: 2 }], "the key is saved");
+        }
+
+        foreach (string source in (string[])[backups, snapshot])
+        {
+            string[] restore = ["snapshot", "restore", source, $"--data-dir={source}.restored"];
+            await RefuseAsync("no backup encryption key is set", "snapshot", "status", source);
+            await RefuseAsync("no backup encryption key is set", restore);
+            Assert.False(Directory.Exists($"{source}.restored"));
+            await Tool.SucceedAsync("snapshot", "status", source, _withKey);
+            await Tool.SucceedAsync([.. restore, _withKey]);
+        }
+        Seat fresh = new(_folder.Path, "fresh");
+        await using ServerRun run = await ServerRun.Here([.. fresh.Flags(), $"--restore-folder={backups}", _withKey]).ServesAsync();
+        Assert.Equal("1", (string?)(await fresh.SucceedAsync("kv/range", $$"""{"key":"{{Seat.Base64("key")}}"}"""))["count"]);
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public async Task A_download_from_an_application_is_encrypted_once_if_the_member_or_the_tool_has_the_key(bool hasMemberKey, bool hasToolKey)
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { BackupEncryptionKey = hasMemberKey ? Key : null }.StartAsync(1);
+        await cluster.Stores[0].PutAsync("key", "value", null, TestContext.Current.CancellationToken);
+        string file = PathOf("a.backup");
+
+        await cluster.SucceedAsync(["snapshot", "save", file, .. hasToolKey ? (string[])[_withKey] : []]);
+
+        await cluster.FailAsync($"{file} is encrypted with key", "check", $"--data-dir={file}");
+        cluster.Variables["RAFTKV_BACKUP_ENCRYPTION_KEY"] = Key;
+        await cluster.SucceedAsync("check", $"--data-dir={file}");
+        Assert.Contains("revision: 2", await cluster.SucceedAsync("snapshot", "status", file), StringComparison.Ordinal);
+        File.WriteAllBytes(file, File.ReadAllBytes(file)[..^100]);
+        await cluster.FailAsync("cannot be decrypted: it is cut off", "snapshot", "restore", file, "--embedded", $"--data-dir={PathOf("new")}");
+        Assert.False(Directory.Exists(PathOf("new")));
+    }
+
+    [Theory]
+    [InlineData("snapshot status a.db")]
+    [InlineData("serve")]
+    public async Task A_key_that_is_given_in_place_of_its_file_is_not_printed(string command)
+    {
+        string output = await RefuseAsync("must be the path of a readable file", [.. command.Split(' '), $"--backup-encryption-key-file={Key}"]);
+
+        Assert.DoesNotContain(Key, output, StringComparison.Ordinal);
+    }
+
+    public void Dispose() => _folder.Dispose();
+
+    private static async Task<string> RefuseAsync(string message, params string[] arguments)
+    {
+        (int exitCode, string output) = await Tool.RunAsync(arguments);
+        Assert.Contains(message, output, StringComparison.Ordinal);
+        Assert.NotEqual(0, exitCode);
+        return output;
+    }
+
+    private string PathOf(string name) => Path.Combine(_folder.Path, name);
+}
