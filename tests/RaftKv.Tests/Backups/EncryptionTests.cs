@@ -129,7 +129,11 @@ public sealed class EncryptionTests : IAsyncDisposable
         int breaks = 0;
         UnreliableTarget target = new(files)
         {
-            BeforeRead = (_, position) => _ = position > 300_000 && Interlocked.Increment(ref breaks) == 1 ? throw new IOException("reset") : 0,
+            BeforeRead = (_, position) =>
+            {
+                if (position > 300_000 && Interlocked.Increment(ref breaks) == 1)
+                    throw new IOException("The connection was reset.");
+            },
         };
 
         KeyValueStore restored = await _site.RestoreAsync(new RestoreOptions { Target = target, EncryptionKey = Old });
