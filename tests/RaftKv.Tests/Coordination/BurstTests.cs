@@ -97,6 +97,24 @@ public sealed class BurstTests
     }
 
     [Fact]
+    public async Task A_caller_that_is_canceled_before_its_admission_gets_its_own_token()
+    {
+        await using OneMember member = await OneMember.OpenAsync();
+        Locks locks = member.Store.Locks;
+        await using LockHandle held = await locks.AcquireAsync("job");
+        using CancellationTokenSource others = new();
+        using CancellationTokenSource own = new();
+        Task[] earlier = [.. Enumerable.Range(0, Callers).Select(_ => locks.AcquireAsync("job", null, others.Token).AsTask())];
+        Task last = locks.AcquireAsync("job", null, own.Token).AsTask();
+
+        await own.CancelAsync();
+
+        Assert.Equal(own.Token, (await Assert.ThrowsAnyAsync<OperationCanceledException>(() => last)).CancellationToken);
+        await others.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(earlier));
+    }
+
+    [Fact]
     public async Task Callers_that_do_not_wait_all_get_a_free_shared_lock()
     {
         await using OneMember member = await OneMember.OpenAsync();

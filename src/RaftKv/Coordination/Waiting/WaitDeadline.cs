@@ -38,9 +38,10 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
         {
             await wait(either.Token).InPlace();
         }
-        catch (OperationCanceledException) when (late.IsCancellationRequested && !cancellationToken.IsCancellationRequested)
+        catch (OperationCanceledException) when (either.IsCancellationRequested)
         {
-            // The deadline has passed.
+            // Callers recognize a cancellation by its token, so it must carry theirs. Otherwise the deadline has passed.
+            cancellationToken.ThrowIfCancellationRequested();
         }
     }
 }
