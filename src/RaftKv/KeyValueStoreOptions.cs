@@ -273,8 +273,8 @@ public sealed class KeyValueStoreOptions
     public RestoreOptions? Restore { get; init; }
 
     /// <summary>
-    /// Encrypts the files of <see cref="Backup"/> and of <see cref="KeyValueStore.BackupAsync"/>, and decrypts them for a restore. Use the same key on
-    /// all members. Keep a copy outside the cluster, because the backups cannot be restored without it.
+    /// Encrypts the files of <see cref="Backup"/> and of <see cref="KeyValueStore.BackupAsync"/>, and decrypts them for a restore. Use the same key
+    /// on all members. Keep a copy outside the cluster, because the backups cannot be restored without it.
     /// </summary>
     /// <value>Default null, for plain files; otherwise at least 32 random characters, such as the output of <c>openssl rand -hex 32</c>.</value>
     public string? BackupEncryptionKey { get; init; }

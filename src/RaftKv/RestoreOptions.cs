@@ -32,7 +32,7 @@ public sealed record RestoreOptions
     /// <value>Default null. The restore then fails if the choice is ambiguous.</value>
     public string? History { get; set; }
 
-    /// <summary>A key that decrypts the backups, in addition to the restored member's <see cref="KeyValueStoreOptions.BackupEncryptionKey"/>.</summary>
+    /// <summary>A key for the backups, in addition to the restored member's <see cref="KeyValueStoreOptions.BackupEncryptionKey"/>.</summary>
     /// <value>Default null. Set it for <see cref="BackupReport"/>, or if the new cluster does not use the key of the old one.</value>
     public string? EncryptionKey { get; set; }
 

@@ -54,9 +54,9 @@ public sealed class MixedBackupTests : IAsyncDisposable
         const string Key = "the key of the backups in these tests";
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
         Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
-        (_key, string keyFile) = (Key, Path.Combine(_folder.Path, "key"));
+        string keyFile = Path.Combine(_folder.Path, "key");
         await File.WriteAllTextAsync(keyFile, Key);
-        _newFlags = [$"--backup-encryption-key-file={keyFile}"];
+        (_key, _newFlags) = (Key, [$"--backup-encryption-key-file={keyFile}"]);
         await StartAsync(released, ServerProcess.RaftKv);
         await using RaftKvClient client =
             new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.Patience });
@@ -94,8 +94,9 @@ public sealed class MixedBackupTests : IAsyncDisposable
         _servers.AddRange(programs.Select((program, at) => ServerProcess.Begin(
             program, Path.Combine(_folder.Path, $"m{at}"), ServerProcess.FreeUrl(),
             [
-                $"--name=m{at}", $"--listen-peer-urls={peerUrls[at]}", $"--initial-advertise-peer-urls={peerUrls[at]}", $"--initial-cluster={cluster}",
-                $"--backup-folder={Backups.Folder}", "--backup-interval=300ms", .. program == ServerProcess.RaftKv ? _newFlags : [],
+                $"--name=m{at}", $"--listen-peer-urls={peerUrls[at]}", $"--initial-advertise-peer-urls={peerUrls[at]}",
+                $"--initial-cluster={cluster}", $"--backup-folder={Backups.Folder}", "--backup-interval=300ms",
+                .. program == ServerProcess.RaftKv ? _newFlags : [],
             ])));
         await Until.True(() => BackupReport.Examine(Backups).Ranges.Count > 0, "the first backup is saved");
     }

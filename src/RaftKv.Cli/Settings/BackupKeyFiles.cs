@@ -11,7 +11,7 @@ internal sealed class BackupKeyFiles(IDictionary variables)
     private const string Previous = "previous-backup-encryption-key-file";
 
     private readonly Option<string?> _current = new($"--{Current}") { Description = "a file with the key of encrypted backups" };
-    private readonly Option<string?> _previous = new($"--{Previous}") { Description = "a file with a second key, for backups from before a rotation" };
+    private readonly Option<string?> _previous = new($"--{Previous}") { Description = "a file with the key from before a rotation" };
 
     /// <summary>Reads the server's keys.</summary>
     /// <exception cref="SettingsException">A file cannot be read, or holds no valid key.</exception>

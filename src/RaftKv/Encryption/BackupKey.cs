@@ -26,7 +26,7 @@ internal sealed class BackupKey
 
     public static string Describe(long id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
-    /// <summary>Creates the cipher of one file. The name is part of the derivation, so a renamed file or a part of another file is rejected.</summary>
+    /// <summary>Creates the cipher of one file. Its key depends on the name and the salt, so renamed files and foreign parts are rejected.</summary>
     public AesGcm CipherOf(string name, ReadOnlySpan<byte> salt)
     {
         Span<byte> key = stackalloc byte[KeyBytes];

@@ -2,7 +2,7 @@ using RaftKv.Encryption;
 
 namespace RaftKv.Backups;
 
-/// <summary>Converts between the content of a backup and the bytes in the target: checksummed frames, which are encrypted if there is a key.</summary>
+/// <summary>Converts between the content of a backup and the bytes in the target: checksummed frames, encrypted if there is a key.</summary>
 internal static class BackupFile
 {
     /// <inheritdoc cref="BackupFrames.Write"/>

@@ -20,7 +20,7 @@ internal static class RestoredState
             SetHistory(batch, BackupState.Decode(state));
     }
 
-    /// <summary>Records the old cluster's backup history, from which the new cluster derives its own, and the key that it must know to save.</summary>
+    /// <summary>Records the old cluster's backup history, from which the new cluster derives its own, and the ID of its encryption key.</summary>
     public static void SetHistory(MvccWriteTransaction batch, BackupState old) => StoreTables.PutRecord(
         batch, KeyRange.Bytes(BackupState.RecordName), new BackupState { History = old.History, KeyId = old.KeyId }.Encode().Span);
 }
