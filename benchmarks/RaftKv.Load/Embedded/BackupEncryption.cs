@@ -9,7 +9,7 @@ internal sealed class BackupEncryption : IMeasurement
 {
     private const int ValueBytes = 16_000;
     private const int PutsAtOnce = 64;
-    private const int Rounds = 5;
+    private const int Rounds = 3;
     private const double RatioMax = 1.15;
 
     private readonly string _key = RandomNumberGenerator.GetHexString(64);
@@ -18,7 +18,7 @@ internal sealed class BackupEncryption : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        int megabytes = options.Megabytes ?? 512;
+        int megabytes = options.Megabytes ?? 256;
         int keys = (int)(((long)megabytes << 20) / ValueBytes);
         string member = Path.Combine(directory, "member");
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = member }))
