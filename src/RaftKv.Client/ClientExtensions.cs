@@ -26,7 +26,7 @@ public static class ClientExtensions
             if (provider.GetService<IConfiguration>() is { } configuration)
             {
                 options.EndPoints = configuration.GetConnectionString(ConnectionName) ?? options.EndPoints;
-                Read(configuration.GetSection(Section), options);
+                Read(configuration, options);
             }
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
@@ -36,21 +36,21 @@ public static class ClientExtensions
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
     }
 
-    private static void Read(IConfigurationSection section, RaftKvClientOptions options)
+    private static void Read(IConfiguration root, RaftKvClientOptions options)
     {
-        foreach (IConfigurationSection setting in section.GetChildren())
+        foreach (IConfigurationSection setting in root.GetSection(Section).GetChildren())
         {
-            if (Set(setting, options) is { } mistake)
+            if (Set(setting, root, options) is { } mistake)
                 throw new RaftKvException(mistake, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
         }
     }
 
-    private static string? Set(IConfigurationSection setting, RaftKvClientOptions options)
+    private static string? Set(IConfigurationSection setting, IConfiguration root, RaftKvClientOptions options)
     {
         string? value = setting.Value;
         if (setting.Key.Equals(nameof(options.EndPoints), StringComparison.OrdinalIgnoreCase))
         {
-            options.EndPoints = ConfiguredList.Read(setting, withKeys: false, out string? ambiguous) ?? value ?? options.EndPoints;
+            options.EndPoints = ConfiguredList.Read(setting, root, withKeys: false, out string? ambiguous) ?? value ?? options.EndPoints;
             return ambiguous;
         }
         if (setting.GetChildren().Any())

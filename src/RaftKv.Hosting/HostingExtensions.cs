@@ -95,9 +95,9 @@ public static class HostingExtensions
             return;
         IConfigurationSection section = configuration.GetSection(Section);
         if (key is null)
-            OptionsReader.Read(section, options, static other => OtherSections.Contains(other, StringComparer.OrdinalIgnoreCase));
+            OptionsReader.Read(section, options, static other => OtherSections.Contains(other, StringComparer.OrdinalIgnoreCase), configuration);
         else
-            OptionsReader.Read(section.GetSection(Clusters).GetSection(key), options, static _ => false);
+            OptionsReader.Read(section.GetSection(Clusters).GetSection(key), options, static _ => false, configuration);
     }
 
     private static KeyValueStore Prepare(IServiceProvider provider, string name)

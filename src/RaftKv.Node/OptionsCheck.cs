@@ -10,8 +10,6 @@ internal static class OptionsCheck
     // Rounding and clock drift take four ticks off the election timeout, so a shorter one leaves no usable lease.
     private const int LeaseElectionTicksMin = 6;
 
-    internal const int LogSegmentBytesMin = 64 * 1024;
-    private const int LogSegmentBytesLimit = 1024 * 1024 * 1024;
     private const int ClusterIdLengthMax = 64;
     private const int VotersMax = 9;
     private const int SecretLengthMin = 16;
@@ -30,8 +28,8 @@ internal static class OptionsCheck
 
     /// <summary>One sentence for each mistake.</summary>
     public static IReadOnlyList<string> Find(RaftNodeOptions options) =>
-        [.. options.ConfigurationMistakes, .. Identity(options), .. Places(options), .. Destinations(options), .. Peers(options), .. Times(options),
-            .. Bounds(options)];
+        [.. options.ConfigurationMistakes, .. Identity(options), .. Places(options), .. Destinations(options), .. Peers(options),
+            .. SettingTable<RaftNodeOptions>.Mistakes(options), .. Times(options), .. Bounds(options)];
 
     /// <summary>Whether a text is a valid cluster name.</summary>
     public static bool IsClusterId(string? text) =>
@@ -184,49 +182,21 @@ internal static class OptionsCheck
 
     private static IEnumerable<string> Times(RaftNodeOptions options)
     {
-        if (options.TickInterval < TimeSpan.FromMilliseconds(1) || options.TickInterval > TimeSpan.FromSeconds(10))
-            yield return $"TickInterval is {options.TickInterval}, but must be between 1 ms and 10 s.";
-        if (options.HeartbeatTicks < 1)
-            yield return $"HeartbeatTicks is {options.HeartbeatTicks}, but must be 1 or more.";
         if (options.ElectionTicks <= options.HeartbeatTicks || options.ElectionTicks > 10_000)
             yield return $"ElectionTicks is {options.ElectionTicks}, but must be more than HeartbeatTicks and at most 10,000.";
-        if (options.ElectionDelayTicks is < 0 or > 10_000)
-            yield return $"ElectionDelayTicks is {options.ElectionDelayTicks}, but must be between 0 and 10,000.";
         if (options.LeaseReads && options.ElectionTicks < LeaseElectionTicksMin)
             yield return $"ElectionTicks is {options.ElectionTicks}, but LeaseReads needs {LeaseElectionTicksMin} or more to hold a lease.";
-        if (options.QuiesceTicks < 0)
-            yield return $"QuiesceTicks is {options.QuiesceTicks}, but must be 0 or more.";
         if (options.RequestTimeout < options.TickInterval || options.RequestTimeout > TimeSpan.FromHours(1))
             yield return $"RequestTimeout is {options.RequestTimeout}, but must be at least TickInterval and at most one hour.";
-        if (options.AttestationInterval < TimeSpan.Zero || options.AttestationInterval > TimeSpan.FromDays(1))
-            yield return $"AttestationInterval is {options.AttestationInterval}, but must be between 0 and one day.";
-        if (options.StopTimeout < TimeSpan.Zero || options.StopTimeout > TimeSpan.FromHours(1))
-            yield return $"StopTimeout is {options.StopTimeout}, but must be between 0 and one hour.";
     }
 
     private static IEnumerable<string> Bounds(RaftNodeOptions options)
     {
-        if (options.PayloadBytesMax is < 1 or > Command.PayloadBytesLimit)
-            yield return $"PayloadBytesMax is {options.PayloadBytesMax}, but must be between 1 and {Command.PayloadBytesLimit}.";
-        if (options.ReplaceVoterAfter <= TimeSpan.Zero)
-            yield return $"ReplaceVoterAfter is {options.ReplaceVoterAfter}, but it must be more than 0.";
-        if (options.RemoveMemberAfter <= TimeSpan.Zero)
-            yield return $"RemoveMemberAfter is {options.RemoveMemberAfter}, but it must be more than 0.";
         if (options.FormatMin < 1 || options.FormatMax < options.FormatMin || options.FormatMax > LogFormat.NumberMax)
         {
             yield return $"FormatMin is {options.FormatMin} and FormatMax {options.FormatMax}, but they must be a range within 1 to "
                 + $"{LogFormat.NumberMax}.";
         }
-        if (options.LogSegmentBytes is < LogSegmentBytesMin or > LogSegmentBytesLimit)
-            yield return $"LogSegmentBytes is {options.LogSegmentBytes}, but must be between {LogSegmentBytesMin} and {LogSegmentBytesLimit}.";
-        if (options.LogBytesKeptMax < 0)
-            yield return $"LogBytesKeptMax is {options.LogBytesKeptMax}, but must be 0 or more.";
-        if (options.PendingProposalsMax < 1)
-            yield return $"PendingProposalsMax is {options.PendingProposalsMax}, but must be 1 or more.";
-        if (options.PendingReadsMax < 1)
-            yield return $"PendingReadsMax is {options.PendingReadsMax}, but must be 1 or more.";
-        if (options.CatchUpBytesPerSecond < 0)
-            yield return $"CatchUpBytesPerSecond is {options.CatchUpBytesPerSecond}, but must be 0 or more.";
         int peers = Math.Max(0, options.Members.Count - 1);
         if (MemoryBudget.Least(options.PayloadBytesMax, peers) is var least && options.MemoryBytesMax < least)
         {

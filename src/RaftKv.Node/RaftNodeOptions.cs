@@ -23,6 +23,8 @@ namespace RaftKv.Node;
 /// </remarks>
 public sealed class RaftNodeOptions
 {
+    internal const int LogSegmentBytesMin = 64 * 1024;
+
     private readonly ConfiguredOptions _configured = new();
     private readonly LogFormatRange? _formats;
     private NodeId _nodeId = new(1);
@@ -173,11 +175,13 @@ public sealed class RaftNodeOptions
     /// stays reduced for longer.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = 1, Wanted = "more than 0")]
     public TimeSpan ReplaceVoterAfter { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>With <see cref="Peers"/>, how long a learner may be unreachable before it is removed. It can join again.</summary>
     /// <value>Default 2 minutes; more than 0, and effectively at least two election timeouts. The cluster is degraded meanwhile.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = 1, Wanted = "more than 0")]
     public TimeSpan RemoveMemberAfter { get; init; } = TimeSpan.FromMinutes(2);
 
     /// <summary>The duration of a tick, which is Raft's unit of time.</summary>
@@ -187,6 +191,7 @@ public sealed class RaftNodeOptions
     /// Too large: slow failover.
     /// </remarks>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = TimeSpan.TicksPerMillisecond, Max = 10 * TimeSpan.TicksPerSecond, Wanted = "between 1 ms and 10 s")]
     public TimeSpan TickInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How many ticks without a heartbeat make this node start an election (Raft 5.2).</summary>
@@ -200,6 +205,7 @@ public sealed class RaftNodeOptions
 
     /// <summary>Ticks between a leader's heartbeats (Raft 5.2).</summary>
     /// <value>Ticks; default 1.</value>
+    [Setting(Min = 1)]
     public int HeartbeatTicks { get; init; } = 1;
 
     /// <summary>Extra ticks that this node waits before it starts an election, so that other members are preferred as the leader.</summary>
@@ -210,6 +216,7 @@ public sealed class RaftNodeOptions
     /// <remarks>
     /// It affects only elections. A leader keeps its role until it fails or you call <see cref="RaftNode.TransferLeadershipAsync"/>.
     /// </remarks>
+    [Setting(Min = 0, Max = 10_000, Wanted = "between 0 and 10,000")]
     public int ElectionDelayTicks { get; init; }
 
     /// <summary>
@@ -232,6 +239,7 @@ public sealed class RaftNodeOptions
     /// A quiesced group does not notice that its leader is silent, so the next request triggers the election. Too small: a group with little work
     /// keeps quiescing and waking. Too large: idle groups keep sending heartbeats.
     /// </remarks>
+    [Setting(Min = 0)]
     public int QuiesceTicks { get; init; }
 
     /// <summary>How long a proposal or a read may take before it fails, rounded up to whole ticks.</summary>
@@ -245,10 +253,12 @@ public sealed class RaftNodeOptions
     /// to replace their leader. Too large: without a quorum, a stop lasts until its requests time out.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = 0, Max = TimeSpan.TicksPerHour, Wanted = "between 0 and one hour")]
     public TimeSpan StopTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The largest payload of one proposal.</summary>
     /// <value>Bytes; default 1.5 MiB; 1 to 64 MiB. Larger ones fail with <see cref="RaftKvError.TooLarge"/>.</value>
+    [Setting(Min = 1, Max = Command.PayloadBytesLimit)]
     public int PayloadBytesMax { get; init; } = 3 * 512 * 1024;
 
     /// <summary>How many proposals may wait on this node for their results.</summary>
@@ -257,10 +267,12 @@ public sealed class RaftNodeOptions
     /// While the oldest proposal has waited for more than half of <see cref="RequestTimeout"/>, the limit shrinks, down to a 64th. Otherwise every
     /// proposal in a long queue would time out.
     /// </remarks>
+    [Setting(Min = 1)]
     public int PendingProposalsMax { get; init; } = 65_536;
 
     /// <summary>How many reads may wait on this node for their confirmation.</summary>
     /// <value>Default 65,536. Further reads fail immediately with <see cref="RaftKvError.Busy"/>.</value>
+    [Setting(Min = 1)]
     public int PendingReadsMax { get; init; } = 65_536;
 
     /// <summary>The memory limit for requests, messages and log entries, across all groups and peers.</summary>
@@ -298,6 +310,7 @@ public sealed class RaftNodeOptions
     /// Eight times the rate of live writes is allowed too, so a lagging member always catches up. Too small: members lag for longer. Too large: live
     /// writes slow down while a member catches up.
     /// </remarks>
+    [Setting(Min = 0)]
     public long CatchUpBytesPerSecond { get; init; } = 32L * 1024 * 1024;
 
     /// <summary>
@@ -308,6 +321,7 @@ public sealed class RaftNodeOptions
     /// Bytes of entries; default 256 MiB; 0 or more. Too small: a short outage needs a whole snapshot. Too large: more disk space, and long catch-ups
     /// from the log. Entries that the local state machine still needs are always kept.
     /// </value>
+    [Setting(Min = 0)]
     public long LogBytesKeptMax { get; init; } = 256L * 1024 * 1024;
 
     /// <summary>The size of each log file. There are usually two, and their space is preallocated.</summary>
@@ -315,6 +329,7 @@ public sealed class RaftNodeOptions
     /// Bytes; default 64 MiB; 64 KiB to 1 GiB; may change between starts. Too small: files are switched often, which costs extra flushes. Too large:
     /// a small store uses much disk space.
     /// </value>
+    [Setting(Min = LogSegmentBytesMin, Max = 1024 * 1024 * 1024)]
     public long LogSegmentBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
@@ -367,6 +382,7 @@ public sealed class RaftNodeOptions
     /// Use the same value on all members.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = 0, Max = TimeSpan.TicksPerDay, Wanted = "between 0 and one day")]
     public TimeSpan AttestationInterval { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>The source of time.</summary>

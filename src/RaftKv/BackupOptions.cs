@@ -7,8 +7,9 @@ namespace RaftKv;
 /// <summary>Where and how often the leader saves backups. Use the same settings on all members.</summary>
 public sealed record BackupOptions
 {
-    private static readonly TimeSpan Shortest = TimeSpan.FromMilliseconds(10);
-    private static readonly TimeSpan Longest = TimeSpan.FromDays(366);
+    private const long Shortest = 10 * TimeSpan.TicksPerMillisecond;
+    private const long Longest = 366 * TimeSpan.TicksPerDay;
+    private const string Durations = "between 10 ms and a year";
 
     // A string rather than a list, so that record equality compares it by value.
     private string? _unreadable;
@@ -18,6 +19,7 @@ public sealed record BackupOptions
     /// Prefer a folder that all members share, on a different disk than their data. A missing folder is created. <c>s3://bucket/prefix</c> needs the
     /// package RaftKv.Backups.S3, and <c>https://account.blob.core.windows.net/container/prefix</c> needs RaftKv.Backups.AzureBlobs.
     /// </remarks>
+    [Setting(Flag = "backup-folder", Help = "the folder or bucket URL where the leader saves backups; all members should share it")]
     public string? Folder { get; set; }
 
     /// <summary>A backup target to use instead of <see cref="Folder"/>.</summary>
@@ -26,22 +28,26 @@ public sealed record BackupOptions
     /// <summary>How often changes are saved. If all members' disks are lost, you lose about this much time of writes.</summary>
     /// <value>Default 10 s; 10 ms to one year. Each interval that has changes creates one file.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = Shortest, Max = Longest, Wanted = Durations, Flag = "backup-interval", Help = "how often changes are saved")]
     public TimeSpan Interval { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How often the whole store is saved. Only the time during which the cluster runs is counted.</summary>
     /// <value>Default one day; 10 ms to one year. If it is too long, a restore has to replay many changes.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = Shortest, Max = Longest, Wanted = Durations, Flag = "backup-full-interval", Help = "how often the whole store is saved")]
     public TimeSpan FullInterval { get; set; } = TimeSpan.FromDays(1);
 
     /// <summary>The number of scheduled full backups to keep. Everything that was saved after the oldest of them is kept too.</summary>
     /// <value>
     /// Default 3; at least 1. Allow space for one more, and for up to 20 unscheduled full backups, which are taken after a gap in the changes.
     /// </value>
+    [Setting(Min = 1, Flag = "backup-keep", Help = "how many full backups are kept, with the changes since")]
     public int Keep { get; set; } = 3;
 
     /// <summary>How long the target may make no progress before the backup fails. Automatic compaction waits this long for a backup.</summary>
     /// <value>Default 30 s; 10 ms to a year.</value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = Shortest, Max = Longest, Wanted = Durations)]
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>Binds <see cref="Interval"/> from configuration. Do not use it in code.</summary>
@@ -67,14 +73,8 @@ public sealed record BackupOptions
             yield return mistake;
         if (string.IsNullOrWhiteSpace(Folder) == Target is null)
             yield return "Backup needs either a Folder or a Target.";
-        foreach ((string name, TimeSpan time) in
-            (ValueTuple<string, TimeSpan>[])[(nameof(Interval), Interval), (nameof(FullInterval), FullInterval), (nameof(Timeout), Timeout)])
-        {
-            if (time < Shortest || time > Longest)
-                yield return $"Backup:{name} is {time}, but must be between 10 ms and a year.";
-        }
-        if (Keep < 1)
-            yield return $"Backup:Keep is {Keep}, but must be 1 or more.";
+        foreach (string outOfRange in SettingTable<BackupOptions>.Mistakes(this, "Backup:"))
+            yield return outOfRange;
     }
 
     private TimeSpan Read(IConfigurationSection? section, TimeSpan otherwise)

@@ -104,16 +104,19 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The maximum key size.</summary>
     /// <value>Bytes; default 32 KiB; 1 to 32 KiB.</value>
+    [Setting(Min = 1, Max = KeyBytesLimit)]
     public int KeyBytesMax { get; init; } = KeyBytesLimit;
 
     /// <summary>The maximum encoded size of a request: its keys, its values and a few bytes per operation.</summary>
     /// <value>Bytes; default 1.5 MiB; 1 KiB to 16 MiB. A large request delays the requests behind it.</value>
+    [Setting(Min = StoreLimits.RequestBytesMin, Max = StoreLimits.RequestBytesMax)]
     public int RequestBytesMax { get; init; } = NodeDefaults.PayloadBytesMax;
 
     /// <summary>
     /// The maximum number of conditions in a transaction, and of operations in one branch. Enclosing transactions count toward the limit.
     /// </summary>
     /// <value>Default 128, as in etcd; 1 to 10,000.</value>
+    [Setting(Min = 1, Max = StoreLimits.TransactionOperationsMax)]
     public int TransactionOperationsMax { get; init; } = 128;
 
     /// <summary>
@@ -124,6 +127,8 @@ public sealed class KeyValueStoreOptions
     /// Bytes; at least 64 MiB. Default 0, for half of the memory that is available to the runtime. In a container, three quarters of its limit are
     /// available to the runtime. Set a budget if your application needs more than the other half, or has several stores.
     /// </value>
+    [Setting(
+        Min = BudgetBytesMin, OrZero = true, Flag = "memory-budget-bytes", Help = "the memory budget; 0 for three eighths of the container's limit")]
     public long MemoryBudgetBytes { get; init; }
 
     /// <summary>The maximum memory for requests, messages and log entries. Beyond it, requests are rejected as busy.</summary>
@@ -135,10 +140,12 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>The size of the store's page cache.</summary>
     /// <value>Bytes; default 64 MiB; at least 1 MiB. If it is too small, reads go to the disk.</value>
+    [Setting(Min = 1024 * 1024)]
     public long CacheBytes { get; init; } = CacheBytesDefault;
 
     /// <summary>The size of the cache of recent changes, which all watches share.</summary>
     /// <value>Bytes; default 8 MiB; 0 or more. If it is too small, each watch that lags slightly reads the history separately.</value>
+    [Setting(Min = 0)]
     public long WatchCacheBytes { get; init; } = WatchCacheBytesDefault;
 
     /// <summary>How much data is applied between two checkpoints of the store.</summary>
@@ -146,6 +153,7 @@ public sealed class KeyValueStoreOptions
     /// Bytes; default 64 MiB; at least 64 KiB. It counts the commands, plus a quarter of the pages that a restart would read to replay them. A
     /// smaller value causes more disk writes. A larger value causes slower restarts and a longer log.
     /// </value>
+    [Setting(Min = 64 * 1024)]
     public long CheckpointBytes { get; init; } = 64L * 1024 * 1024;
 
     /// <summary>
@@ -156,6 +164,7 @@ public sealed class KeyValueStoreOptions
     /// Bytes in use in the store's file. Default 0, for no quota; otherwise at least 1 MiB. Use the same value on all members. Writes that are in
     /// flight when the limit is reached still succeed. The file can be larger temporarily, by the data written since the last checkpoint.
     /// </value>
+    [Setting(Min = StoreLimits.StoreBytesMin, OrZero = true)]
     public long StoreBytesMax { get; init; }
 
     /// <summary>Whether the leader's alarms stay active until an operator clears them with <see cref="Housekeeping.StoreAlarms.EndAsync"/>.</summary>
@@ -173,6 +182,7 @@ public sealed class KeyValueStoreOptions
     /// <value>
     /// Default 0, for no limit. Up to one eighth more are kept temporarily. If <see cref="HistoryTimeMax"/> is also set, the stricter limit applies.
     /// </value>
+    [Setting(Min = 0)]
     public long HistoryRevisionsMax { get; init; }
 
     /// <summary>How long to keep the history. The leader compacts older revisions automatically.</summary>
@@ -180,6 +190,7 @@ public sealed class KeyValueStoreOptions
     /// Default 0, for no limit; otherwise at least one second. A revision may be kept one sixteenth longer, or more after members restart.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = StoreLimits.HistoryTicksMin, OrZero = true, Wanted = "at least a second")]
     public TimeSpan HistoryTimeMax { get; init; }
 
     /// <summary>The minimum time between two compactions for <see cref="HistoryRevisionsMax"/> or <see cref="HistoryTimeMax"/>.</summary>
@@ -187,6 +198,7 @@ public sealed class KeyValueStoreOptions
     /// Default 0, which compacts as soon as a limit is exceeded. An interval lets a briefly disconnected watch resume after a burst of writes.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
+    [Setting(Min = 0)]
     public TimeSpan CompactionInterval { get; init; }
 
     /// <summary>The maximum size of the history. The leader compacts the oldest revisions automatically.</summary>
@@ -195,6 +207,7 @@ public sealed class KeyValueStoreOptions
     /// in a cluster that was bootstrapped with <see cref="Peers"/>. It also means 256 MiB if the store has no other retention and was smaller than 64
     /// MiB when it got its first replicated object. Otherwise null means no limit.
     /// </value>
+    [Setting(Min = 1024 * 1024, OrZero = true)]
     public long? HistoryBytesMax { get; init; }
 
     /// <inheritdoc cref="RaftNodeOptions.StopTimeout"/>
@@ -418,94 +431,22 @@ public sealed class KeyValueStoreOptions
         : TimeProvider;
 
     /// <summary>Creates the node's options from these options.</summary>
-    internal RaftNodeOptions ForNode() => new()
+    internal RaftNodeOptions ForNode() => SettingTable<KeyValueStoreOptions>.PassDown(this, new RaftNodeOptions
     {
-        NodeId = NodeId,
-        ClusterId = ClusterId,
-        DataDirectory = DataDirectory,
-        Storage = Storage,
-        LogDirectory = LogDirectory,
-        OpenLog = OpenLog,
-        Listen = Listen,
-        ListenSocket = ListenSocket,
-        Members = Members,
-        Peers = Peers,
-        PeerSource = PeerSource,
-        Voters = Voters,
-        Zone = Zone,
-        MayFound = MayFound,
-        TickInterval = TickInterval,
-        ElectionDelayTicks = ElectionDelayTicks,
-        LeaseReads = LeaseReads,
-        RequestTimeout = RequestTimeout,
-        StopTimeout = StopTimeout,
-        JoinsExisting = JoinsExisting,
-        JoinThrough = JoinThrough,
-        Address = Address,
-        Certificates = Certificates,
-        SharedSecret = SharedSecret,
-        PreviousSharedSecret = PreviousSharedSecret,
-        AlsoListen = AlsoListen,
-        AlternativeAddresses = AlternativeAddresses,
-        LogBytesKeptMax = LogBytesKeptMax,
-        LogSegmentBytes = LogSegmentBytes,
-        OpenTransport = OpenTransport,
-        Connections = Connections,
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,
         FormatMax = MachineFormat.Newest,
-        ActivatesFormats = ActivatesFormats,
-        ReplaceVoterAfter = ReplaceVoterAfter,
-        RemoveMemberAfter = RemoveMemberAfter,
-        AttestationInterval = AttestationInterval,
         TimeProvider = MemberTime,
-        LoggerFactory = LoggerFactory,
-    };
+    }, nameof(MemoryBytesMax), nameof(TimeProvider));
 
     /// <summary>Validates the options without opening the store.</summary>
     /// <returns>One message for each error, with the names of the options. The list is empty if the options are valid.</returns>
     public IReadOnlyList<string> FindMistakes() => [.. Mistakes(), .. ForNode().FindMistakes()];
 
     /// <summary>Returns one message for each invalid option of the key-value layer. The node validates its own options.</summary>
-    internal IEnumerable<string> Mistakes()
-    {
-        foreach (string mistake in _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? []))
-            yield return mistake;
-        if ((BackupKeys.Mistake(nameof(BackupEncryptionKey), BackupEncryptionKey)
-            ?? BackupKeys.Mistake(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)) is { } weakKey)
-        {
-            yield return weakKey;
-        }
-        if (KeyBytesMax is < 1 or > KeyBytesLimit)
-            yield return $"KeyBytesMax is {KeyBytesMax}, but must be between 1 and {KeyBytesLimit}.";
-        if (RequestBytesMax < StoreLimits.RequestBytesMin || RequestBytesMax > StoreLimits.RequestBytesMax)
-        {
-            yield return $"RequestBytesMax is {RequestBytesMax}, but must be between {StoreLimits.RequestBytesMin} and "
-                + $"{StoreLimits.RequestBytesMax}.";
-        }
-        if (TransactionOperationsMax < 1 || TransactionOperationsMax > StoreLimits.TransactionOperationsMax)
-        {
-            yield return $"TransactionOperationsMax is {TransactionOperationsMax}, but must be between 1 and "
-                + $"{StoreLimits.TransactionOperationsMax}.";
-        }
-        if (MemoryBudgetBytes is not 0 and < BudgetBytesMin)
-            yield return $"MemoryBudgetBytes is {MemoryBudgetBytes}, but must be 0 or at least {BudgetBytesMin}.";
-        if (CacheBytes < 1024 * 1024)
-            yield return $"CacheBytes is {CacheBytes}, but must be at least {1024 * 1024}.";
-        if (CheckpointBytes < 64 * 1024)
-            yield return $"CheckpointBytes is {CheckpointBytes}, but must be at least {64 * 1024}.";
-        if (WatchCacheBytes < 0)
-            yield return $"WatchCacheBytes is {WatchCacheBytes}, but must be 0 or more.";
-        if (StoreBytesMax != 0 && StoreBytesMax < StoreLimits.StoreBytesMin)
-            yield return $"StoreBytesMax is {StoreBytesMax}, but must be 0 or at least {StoreLimits.StoreBytesMin}.";
-        if (HistoryBytesMax is not (null or 0 or >= 1024 * 1024))
-            yield return $"HistoryBytesMax is {HistoryBytesMax}, but must be 0 or at least {1024 * 1024}.";
-        if (HistoryRevisionsMax < 0)
-            yield return $"HistoryRevisionsMax is {HistoryRevisionsMax}, but must be 0 or more.";
-        if (HistoryTimeMax != TimeSpan.Zero && HistoryTimeMax < StoreLimits.HistoryTimeMin)
-            yield return $"HistoryTimeMax is {HistoryTimeMax}, but must be 0 or at least a second.";
-        if (CompactionInterval < TimeSpan.Zero)
-            yield return $"CompactionInterval is {CompactionInterval}, but must be 0 or more.";
-    }
+    internal IEnumerable<string> Mistakes() => _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? [])
+        .Concat(SettingTable<KeyValueStoreOptions>.Mistakes(this))
+        .Append(BackupKeys.Mistake(nameof(BackupEncryptionKey), BackupEncryptionKey))
+        .Append(BackupKeys.Mistake(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)).OfType<string>();
 }

@@ -16,5 +16,5 @@ internal static class StoreLimits
     public const long StoreBytesMin = 1024 * 1024;
 
     /// <summary>The shortest valid retention time.</summary>
-    public static TimeSpan HistoryTimeMin => TimeSpan.FromSeconds(1);
+    public const long HistoryTicksMin = TimeSpan.TicksPerSecond;
 }

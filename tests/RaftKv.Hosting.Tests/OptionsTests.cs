@@ -143,7 +143,7 @@ public sealed class OptionsTests
         IConfiguration configuration = new ConfigurationBuilder()
             .AddInMemoryCollection(settings.Select(pair => KeyValuePair.Create("RaftKv:" + pair.Key, pair.Value))).Build();
         RaftKvOptions options = new();
-        OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false);
+        OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false, configuration);
         return new StoreSetup(options, Path.GetFullPath("/app"), hostName);
     }
 

@@ -25,7 +25,7 @@ internal sealed record HistorySettings(long Revisions, TimeSpan Time, TimeSpan I
         // In revision mode, etcd reads a duration's nanoseconds as the number of revisions, which in effect keeps everything.
         if (time <= TimeSpan.Zero || mode == "revision")
             return new HistorySettings(0, TimeSpan.Zero, TimeSpan.Zero);
-        time = time < StoreLimits.HistoryTimeMin ? StoreLimits.HistoryTimeMin : time;
+        time = TimeSpan.FromTicks(Math.Max(time.Ticks, StoreLimits.HistoryTicksMin));
         return new HistorySettings(0, time, time < PeriodicIntervalMax ? time : PeriodicIntervalMax);
     }
 }

@@ -32,7 +32,8 @@ internal sealed class ServerSettings
         Check();
         Version = ReadVersion(values);
         _history = HistorySettings.Read(values);
-        (_backup, _restore, _backupKeys) = (BackupFlags.Backup(values), BackupFlags.Restore(values), BackupKeyFiles.Read(values));
+        _backup = BackupFlags.Read<BackupOptions>(values, "backup-folder");
+        (_restore, _backupKeys) = (BackupFlags.Read<RestoreOptions>(values, "restore-folder"), BackupKeyFiles.Read(values));
         DataDirectory = ReadDataDirectory(values);
         Listeners = Listener.Read(values);
         Tls = new TlsSettings(values, DataDirectory);
@@ -117,7 +118,11 @@ internal sealed class ServerSettings
     private long QuotaBytes => _values.Number("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
     /// <summary>Creates the store's options.</summary>
-    public KeyValueStoreOptions Store(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
+    public KeyValueStoreOptions Store(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) =>
+        OptionFlags<KeyValueStoreOptions>.Apply(DerivedOptions(identity, certificates, loggers), _values);
+
+    // The options that are converted from flags of etcd, or are fixed for a server.
+    private KeyValueStoreOptions DerivedOptions(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
     {
         DataDirectory = StoreDirectory,
         LogDirectory = Directories.LogFolder.ForStart(DataDirectory, LogDirectory),
@@ -133,7 +138,6 @@ internal sealed class ServerSettings
         RequestTimeout = TimeSpan.FromSeconds(5) + (2 * ElectionTimeout),
         RequestBytesMax = RequestBytesMax,
         TransactionOperationsMax = Limited("max-txn-ops"),
-        MemoryBudgetBytes = _values.Number("memory-budget-bytes"),
         MemoryBytesMax = Math.Max(
             new KeyValueStoreOptions().MemoryBytesMax,
             2 * MemoryMinimum.Bytes(RequestBytesMax, Math.Max(identity.Founders.Count, _values.List("initial-cluster").Length))),

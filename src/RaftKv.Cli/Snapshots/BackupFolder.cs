@@ -126,7 +126,7 @@ internal sealed class BackupFolder
         {
             Folder = source.Place,
             Revision = parsed.GetValue(_revision) ?? 0,
-            Time = BackupFlags.Time(_time.Name, parsed.GetValue(_time)),
+            Time = FlagValues.Time(_time.Name, parsed.GetValue(_time)),
             History = parsed.GetValue(_history),
         };
         return RestorePoint.Find(options, TimeProvider.System, BackupSource.Reporter(output), source.Keys, cancellationToken);

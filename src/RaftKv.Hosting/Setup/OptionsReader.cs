@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
-using System.Reflection;
 using Microsoft.Extensions.Configuration;
 
 namespace RaftKv.Hosting.Setup;
@@ -23,7 +22,7 @@ internal static class OptionsReader
 
     private static readonly string[] Lists = [nameof(RaftKvOptions.Members), nameof(RaftKvOptions.Peers), nameof(RaftKvOptions.AlsoListen)];
 
-    private static readonly Dictionary<string, PropertyInfo> All = Settable(typeof(RaftKvOptions));
+    private static readonly Dictionary<string, SettingRow> All = Settable(SettingTable<RaftKvOptions>.Rows);
 
     /// <summary>The options that a configuration can set.</summary>
     public static IEnumerable<string> Names => All.Keys;
@@ -35,13 +34,14 @@ internal static class OptionsReader
     /// <param name="section">The section.</param>
     /// <param name="options">The options.</param>
     /// <param name="isOther">Whether a key belongs to another component, and so is not reported as unknown.</param>
-    public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isOther)
+    /// <param name="root">The configuration that contains the section.</param>
+    public static void Read(IConfigurationSection section, RaftKvOptions options, Func<string, bool> isOther, IConfiguration root)
     {
         options.Section = section.Path;
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (All.TryGetValue(setting.Key, out PropertyInfo? option))
-                Set(options, options, option, setting);
+            if (All.TryGetValue(setting.Key, out SettingRow? option))
+                Set(options, options, option, setting, root);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Backup), StringComparison.OrdinalIgnoreCase))
                 options.Backup = ReadGroup(options, options.Backup, setting);
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
@@ -55,45 +55,41 @@ internal static class OptionsReader
         RaftKvOptions options, T? group, IConfigurationSection section)
         where T : class, new()
     {
-        Dictionary<string, PropertyInfo> known = Settable(typeof(T));
+        Dictionary<string, SettingRow> known = Settable(SettingTable<T>.Rows);
         if (!string.IsNullOrEmpty(section.Value))
             options.Unreadable.Add($"{section.Path} is '{UrlText.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
         foreach (IConfigurationSection setting in section.GetChildren())
         {
-            if (!known.TryGetValue(setting.Key, out PropertyInfo? option))
+            if (!known.TryGetValue(setting.Key, out SettingRow? option))
                 options.Unreadable.Add(Unknown(setting, known.Keys));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
-                Set(options, group ??= new T(), option, setting);
+                Set(options, group ??= new T(), option, setting, root: null);
         }
         return group;
     }
 
-    private static Dictionary<string, PropertyInfo> Settable(
-        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type type) =>
-        type.GetProperties().Where(static option => option.CanWrite && Types.ContainsKey(TypeOf(option)))
-            .ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
+    private static Dictionary<string, SettingRow> Settable(IEnumerable<SettingRow> options) =>
+        options.Where(static option => Types.ContainsKey(option.Type)).ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
     private static string Unknown(IConfigurationSection setting, IEnumerable<string> names) =>
         $"{setting.Path} is not a RaftKv option. Did you mean {Nearest(setting.Key, names)}?";
 
-    private static void Set(RaftKvOptions options, object owner, PropertyInfo option, IConfigurationSection setting)
+    private static void Set(RaftKvOptions options, object owner, SettingRow option, IConfigurationSection setting, IConfiguration? root)
     {
         bool isList = Lists.Contains(option.Name);
         bool isSize = option.Name.Contains("Bytes", StringComparison.Ordinal);
-        (string wanted, Func<string, object?> parse) = Types[TypeOf(option)];
+        (string wanted, Func<string, object?> parse) = Types[option.Type];
         string? mistake = null;
-        string? text = isList ? ConfiguredList.Read(setting, option.Name == nameof(RaftKvOptions.Members), out mistake) : setting.Value;
+        string? text = isList ? ConfiguredList.Read(setting, root, option.Name == nameof(RaftKvOptions.Members), out mistake) : setting.Value;
         if (mistake is not null)
             options.Unreadable.Add(mistake);
         else if (!string.IsNullOrEmpty(text) && parse(isSize ? ValueText.InBytes(text) : text) is { } value)
-            option.SetValue(owner, value);
+            option.Property.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text))
             options.Unreadable.Add($"{setting.Path} is '{text}', but must be {(isSize ? ValueText.SizeWanted : wanted)}.");
         else if (!isList && setting.GetChildren().Any())
             options.Unreadable.Add($"{setting.Path} is a section or an array, but must be {wanted}.");
     }
-
-    private static Type TypeOf(PropertyInfo option) => Nullable.GetUnderlyingType(option.PropertyType) ?? option.PropertyType;
 
     // Finds the most similar name, by the number of shared letter pairs.
     private static string Nearest(string name, IEnumerable<string> names)

@@ -16,15 +16,16 @@ internal static class ConfiguredList
 
     /// <summary>Returns the entries separated by commas, or null if there are none.</summary>
     /// <param name="section">The setting.</param>
+    /// <param name="root">The configuration that contains the setting, or null if the caller has only the section.</param>
     /// <param name="withKeys">Whether each entry of a section is written as <c>key=value</c>.</param>
     /// <param name="mistake">A sentence for the user if the setting is ambiguous; otherwise null.</param>
-    public static string? Read(IConfigurationSection section, bool withKeys, out string? mistake)
+    public static string? Read(IConfigurationSection section, IConfiguration? root, bool withKeys, out string? mistake)
     {
         mistake = null;
         IConfigurationSection[] entries = [.. section.GetChildren()];
         if (entries.Length > 0 && !string.IsNullOrEmpty(section.Value))
         {
-            IConfigurationProvider[] sources = SourcesOf(section);
+            IConfigurationProvider[] sources = root is IConfigurationRoot known ? [.. Flatten(known)] : SourcesOf(section);
             int last = Array.FindLastIndex(sources, source => source.TryGet(section.Path, out _));
             if (last < 0 || sources[last].GetChildKeys([], section.Path).Any())
             {
@@ -39,7 +40,8 @@ internal static class ConfiguredList
         return string.Join(',', entries.Select(entry => withKeys ? $"{entry.Key}={entry.Value}" : entry.Value ?? entry.Path));
     }
 
-    // The binder passes only a section, which has no public way to its sources. Without them the setting is reported as ambiguous.
+    // Kept for released callers of Get<KeyValueStoreOptions>(). That binder passes only a section, which has no public way to its sources. Without
+    // them the setting is reported as ambiguous.
     private static IConfigurationProvider[] SourcesOf(IConfigurationSection section)
     {
         try
@@ -58,6 +60,7 @@ internal static class ConfiguredList
     [UnsafeAccessor(UnsafeAccessorKind.Field, Name = "_root")]
     private static extern ref IConfigurationRoot RootOf([UnsafeAccessorType(SectionType + InAssembly)] object section);
 
+    // This property is public, but its type is in a package that the library does not reference.
     [UnsafeAccessor(UnsafeAccessorKind.Method, Name = "get_Configuration")]
     private static extern IConfiguration Inner([UnsafeAccessorType(ChainedType + InAssembly)] object source);
 }

@@ -85,7 +85,7 @@ internal sealed class ConfiguredOptions
     {
         if (section is null)
             return null;
-        string? text = ConfiguredList.Read(section, withKeys, out string? mistake);
+        string? text = ConfiguredList.Read(section, root: null, withKeys, out string? mistake);
         if (mistake is not null)
             _mistakes[section.Path] = mistake;
         return text;

@@ -108,7 +108,7 @@ public sealed class SimulatedClusterOptions
             PayloadBytesMax = Command.PayloadBytesLimit,
             MemoryBytesMax = MemoryBudget.Least(Command.PayloadBytesLimit, peers: 0),
             LogBytesKeptMax = LogBytesKeptMax,
-            LogSegmentBytes = Math.Max(SegmentBytes, OptionsCheck.LogSegmentBytesMin),
+            LogSegmentBytes = Math.Max(SegmentBytes, RaftNodeOptions.LogSegmentBytesMin),
             ReleaseEntriesMin = ReleaseEntriesMin,
             TimeProvider = scheduler,
             OpenTransport = openTransport,

@@ -81,7 +81,8 @@ internal static class AllSettings
     private static (object?, string) ReadHosted(string key, string source, string text)
     {
         RaftKvOptions options = new() { NodeId = key == nameof(RaftKvOptions.NodeId) ? 0 : 1 };
-        OptionsReader.Read(Sources.With(source, $"RaftKv:{key}", text).GetSection("RaftKv"), options, static _ => false);
+        IConfiguration configuration = Sources.With(source, $"RaftKv:{key}", text);
+        OptionsReader.Read(configuration.GetSection("RaftKv"), options, static _ => false, configuration);
         return (ValueOf(options, key), string.Join('\n', new StoreSetup(options, Path.GetFullPath("/absent"), "host").FindMistakes()));
     }
 

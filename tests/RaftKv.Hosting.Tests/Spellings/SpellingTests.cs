@@ -89,9 +89,10 @@ public sealed class SpellingTests
         IConfigurationBuilder File(IConfigurationBuilder builder) => builder.AddJson($$$"""{"RaftKv": {"{{{name}}}": {{{entries}}} }}""");
         void Expect(string expected, IConfigurationBuilder builder)
         {
-            IConfigurationSection section = builder.Build().GetSection("RaftKv");
+            IConfigurationRoot root = builder.Build();
+            IConfigurationSection section = root.GetSection("RaftKv");
             RaftKvOptions hosted = new();
-            OptionsReader.Read(section, hosted, static _ => false);
+            OptionsReader.Read(section, hosted, static _ => false, root);
             Assert.All(
                 (object[])[hosted, section.Get<KeyValueStoreOptions>()!, section.Get<RaftNodeOptions>()!],
                 options => Assert.Equal(expected, Show(AllSettings.ValueOf(options, name))));
@@ -112,7 +113,7 @@ public sealed class SpellingTests
         RaftKvOptions options = new();
         IConfiguration both = new ConfigurationBuilder().AddCommandLine(["--RaftKv:Peers=a:1", "--RaftKv:Peers:0=b:2"]).Build();
 
-        OptionsReader.Read(both.GetSection("RaftKv"), options, static _ => false);
+        OptionsReader.Read(both.GetSection("RaftKv"), options, static _ => false, both);
 
         Assert.Equal(["RaftKv:Peers is set both as a string and as a list of entries. Remove one of them."], options.Unreadable);
     }

@@ -31,7 +31,6 @@ internal static class FlagTable
         new("heartbeat-interval", FlagKind.Number, "100", "milliseconds; only checked to be at most a fifth of the election timeout"),
         new("election-timeout", FlagKind.Number, "1000", "milliseconds without a heartbeat until another member campaigns"),
         new("quota-backend-bytes", FlagKind.Number, "0", "the maximum store size; 0 for 2 GiB, negative for no limit"),
-        new("memory-budget-bytes", FlagKind.Number, "0", "the memory budget; 0 for three eighths of the container's limit"),
         new("max-txn-ops", FlagKind.Number, "128", "the maximum number of comparisons or operations in a transaction"),
         new("max-request-bytes", FlagKind.Number, "1572864", "the maximum request size"),
         new("max-concurrent-streams", FlagKind.Number, "4294967295", "the maximum number of concurrent calls on a connection"),
@@ -115,16 +114,11 @@ internal static class FlagTable
     [
         new("enable-console", FlagKind.Switch, "false", "serve the web console at /console on the client port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
-        new("backup-folder", FlagKind.Text, "", "the folder or bucket URL where the leader saves backups; all members should share it"),
-        new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
-        new("backup-full-interval", FlagKind.Duration, $"{new BackupOptions().FullInterval.TotalHours}h", "how often the whole store is saved"),
-        new("backup-keep", FlagKind.Number, $"{new BackupOptions().Keep}", "how many full backups are kept, with the changes since"),
         new("backup-encryption-key-file", FlagKind.Text, "", "a file with the key that encrypts backups, and decrypts them for a restore"),
         new("previous-backup-encryption-key-file", FlagKind.Text, "", "a file with the old key, while you rotate it"),
-        new("restore-folder", FlagKind.Text, "", "a folder or bucket URL to restore into a new cluster; ignored once it has held a key"),
-        new("restore-revision", FlagKind.Number, "0", "the last revision to restore; 0 for the newest"),
-        new("restore-time", FlagKind.Text, "", "restore the last state that was saved by then, such as 2026-03-01T12:00:00Z"),
-        new("restore-history", FlagKind.Text, "", "which cluster to restore, if the folder has backups of several"),
+        .. OptionFlags<BackupOptions>.All,
+        .. OptionFlags<RestoreOptions>.All,
+        .. OptionFlags<KeyValueStoreOptions>.All,
     ];
 
     private static IEnumerable<Flag> ForStorage()

@@ -14,6 +14,10 @@ internal sealed class FlagValues
     /// <summary>The file's keys whose value is YAML's null, each with the spelling that was used.</summary>
     public Dictionary<string, string> Nulls { get; } = [];
 
+    /// <exception cref="SettingsException">The text is not a valid time.</exception>
+    public static DateTimeOffset? Time(string flag, string? text) =>
+        text is null ? null : TimestampText.Parse(text) ?? throw new SettingsException($"{flag} is \"{text}\", but must be {TimestampText.Wanted}");
+
     public bool IsSet(string name) => _set.ContainsKey(FlagTable.All[name].Name);
 
     public string Text(string name) => _set.TryGetValue(FlagTable.All[name].Name, out string? value) ? value : FlagTable.All[name].Default;

@@ -1,0 +1,45 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace RaftKv.Cli.Settings;
+
+/// <summary>The flags that an options class declares with <see cref="SettingAttribute.Flag"/>. Type and default are those of the option.</summary>
+internal static class OptionFlags<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
+    where T : class, new()
+{
+    private static IEnumerable<SettingRow> Rows => SettingTable<T>.Rows.Where(static row => row.Declared.Flag is not null);
+
+    public static IEnumerable<Flag> All => Rows.Select(static row =>
+    {
+        (FlagKind kind, string usual) = Describe(row.Property.GetValue(new T()));
+        return new Flag(row.Declared.Flag!, kind, usual, row.Declared.Help);
+    });
+
+    /// <summary>Sets the options from their flags.</summary>
+    /// <exception cref="SettingsException">A time is invalid.</exception>
+    public static T Apply(T options, FlagValues values)
+    {
+        foreach (SettingRow row in Rows)
+        {
+            string flag = row.Declared.Flag!;
+            row.Property.SetValue(options, row.Type.Name switch
+            {
+                nameof(Boolean) => values.Switch(flag),
+                nameof(Int32) => (int)Math.Clamp(values.Number(flag), 0, int.MaxValue),
+                nameof(Int64) => values.Number(flag),
+                nameof(TimeSpan) => values.Duration(flag),
+                nameof(DateTimeOffset) => FlagValues.Time($"--{flag}", values.Path(flag)),
+                _ => (object?)values.Path(flag),
+            });
+        }
+        return options;
+    }
+
+    private static (FlagKind, string) Describe(object? usual) => usual switch
+    {
+        bool isOn => (FlagKind.Switch, isOn ? "true" : "false"),
+        int or long => (FlagKind.Number, $"{usual}"),
+        TimeSpan { Minutes: 0, Seconds: 0, TotalHours: >= 1 } time => (FlagKind.Duration, $"{(long)time.TotalHours}h"),
+        TimeSpan time => (FlagKind.Duration, FormattableString.Invariant($"{time.TotalSeconds}s")),
+        _ => (FlagKind.Text, $"{usual}"),
+    };
+}

@@ -1,0 +1,34 @@
+namespace RaftKv;
+
+/// <summary>Declares an option's valid range and its flag of <c>raftkv serve</c>, for <see cref="SettingTable{T}"/>.</summary>
+[AttributeUsage(AttributeTargets.Property)]
+internal sealed class SettingAttribute : Attribute
+{
+    /// <summary>The lowest valid value. Durations are in ticks.</summary>
+    public long Min { get; set; } = long.MinValue;
+
+    /// <summary>The highest valid value. Durations are in ticks.</summary>
+    public long Max { get; set; } = long.MaxValue;
+
+    /// <summary>Whether 0 is valid too.</summary>
+    public bool OrZero { get; set; }
+
+    /// <summary>The range in words. The default states the numbers, which does not suit durations.</summary>
+    public string? Wanted { get; set; }
+
+    /// <summary>The server's flag, without dashes.</summary>
+    public string? Flag { get; set; }
+
+    /// <summary>The flag's help text.</summary>
+    public string Help { get; set; } = "";
+
+    /// <summary>Returns the message for a value that is out of range, or null.</summary>
+    public string? Mistake(string name, object? value)
+    {
+        long? number = value switch { int small => small, long large => large, TimeSpan time => time.Ticks, _ => null };
+        if (number is null || (number >= Min && number <= Max) || (OrZero && number == 0))
+            return null;
+        string range = Max != long.MaxValue ? $"between {Min} and {Max}" : Min <= 1 ? $"{Min} or more" : $"at least {Min}";
+        return $"{name} is {value}, but must be {(OrZero ? "0 or " : "")}{Wanted ?? range}.";
+    }
+}

@@ -1,0 +1,46 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Reflection;
+using Microsoft.Extensions.Configuration;
+
+namespace RaftKv;
+
+/// <summary>One option of an options class.</summary>
+/// <param name="Property">Its public property, whose name is also its configuration key.</param>
+/// <param name="Declared">Its range and its flag.</param>
+internal sealed record SettingRow(PropertyInfo Property, SettingAttribute Declared)
+{
+    public string Name => Property.Name;
+
+    public Type Type => Nullable.GetUnderlyingType(Property.PropertyType) ?? Property.PropertyType;
+}
+
+/// <summary>
+/// The options of an options class, taken from its properties. Configuration binding, range checks, the server's flags and the copy to the layer
+/// below all follow this table, so none of them lists the options again.
+/// </summary>
+internal static class SettingTable<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] T>
+    where T : class
+{
+    public static IReadOnlyList<SettingRow> Rows { get; } =
+    [
+        .. typeof(T).GetProperties().Where(static property => property.CanWrite && property.PropertyType != typeof(IConfigurationSection))
+            .Select(static property => new SettingRow(property, property.GetCustomAttribute<SettingAttribute>() ?? new())),
+    ];
+
+    /// <summary>Returns one message for each option that is out of its range.</summary>
+    public static IEnumerable<string> Mistakes(T options, string prefix = "") =>
+        Rows.Select(row => row.Declared.Mistake(prefix + row.Name, row.Property.GetValue(options))).OfType<string>();
+
+    /// <summary>Copies each option to the lower layer's option with the same name and type, unless the caller has converted it.</summary>
+    public static TLower PassDown<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] TLower>(
+        T options, TLower lower, params string[] converted)
+        where TLower : class
+    {
+        foreach ((SettingRow from, SettingRow to) in Rows.Where(row => !converted.Contains(row.Name))
+            .Join(SettingTable<TLower>.Rows, static row => (row.Name, row.Type), static row => (row.Name, row.Type), ValueTuple.Create))
+        {
+            to.Property.SetValue(lower, from.Property.GetValue(options));
+        }
+        return lower;
+    }
+}
