@@ -1,5 +1,5 @@
+using System.ComponentModel;
 using System.Net;
-using System.Net.Security;
 using Grpc.AspNetCore.Server.Model;
 using Grpc.Health.V1;
 using Grpc.Reflection;
@@ -9,7 +9,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
@@ -75,20 +74,30 @@ public static class EtcdApiExtensions
         return services.AddSingleton<MaintenanceService>().AddSingleton<HealthService>();
     }
 
+    /// <summary>Serves the API on a Kestrel server of its own, with gRPC and HTTP/1.1 on one port. Call it after <see cref="AddEtcdApi"/>.</summary>
+    /// <param name="services">The services of an ASP.NET Core application. Register the store first, so that it stops after the server.</param>
+    /// <param name="address">The port or Unix socket to listen on. Call the method again to add another.</param>
+    /// <param name="tls">The certificates. Default null, for no TLS.</param>
+    /// <remarks>
+    /// Do not call <see cref="MapEtcdApi"/>. The application's server, endpoints and middleware are not affected, and do not apply to the API. Its
+    /// gRPC interceptors, its authentication and its fallback authorization policy do apply.
+    /// </remarks>
+    public static IServiceCollection AddEtcdServer(this IServiceCollection services, EndPoint address, EtcdTls? tls = null)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        ArgumentNullException.ThrowIfNull(address);
+        if (!services.Any(static service => service.ServiceType == typeof(SharedPortFactory)))
+            throw new InvalidOperationException("AddEtcdServer needs the API's services. Call AddEtcdApi before it.");
+        return services.AddSingleton(new ApiAddress(address, tls)).AddHostedService(static provider => new ApiServer(provider, Map));
+    }
+
     /// <summary>Maps the API: gRPC, JSON under <c>/v3/</c>, and the health, readiness and version endpoints.</summary>
     public static IEndpointRouteBuilder MapEtcdApi(this IEndpointRouteBuilder endpoints)
     {
         ArgumentNullException.ThrowIfNull(endpoints);
-        IServiceProvider services = endpoints.ServiceProvider;
-        AddCalls(services.GetRequiredService<CallTable>(), services);
-        RouteGroupBuilder api = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrls>());
-        api.MapGrpcService<CallTable>().WithMetadata(services.GetRequiredService<OpenApiWarning>())
-            .Add(services.GetRequiredService<RequestAdmission>().Guard);
-        services.GetRequiredService<Probes>().Map(api);
-        services.GetRequiredService<EtcdMetrics>().Map(api);
-        if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
-            services.GetRequiredService<JsonGateway>().Map(api);
-        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(services.GetRequiredService<MemberPublication>().GiveUp);
+        if (endpoints.ServiceProvider.GetService<ApiAddress>() is not null)
+            throw new InvalidOperationException("AddEtcdServer already serves the etcd API. Remove the call to MapEtcdApi.");
+        Map(endpoints);
         return endpoints;
     }
 
@@ -134,29 +143,14 @@ public static class EtcdApiExtensions
     /// <remarks>
     /// On this port, it lifts the Kestrel limits that would block or disconnect etcd's clients: streams per connection, idle time, body size and data
     /// rates. The application's own endpoints (<c>--urls</c>) keep their limits, and do not serve the API. If an earlier call to
-    /// <see cref="KestrelServerOptions.ConfigureEndpointDefaults"/> enables HTTPS, this port uses TLS too.
+    /// <see cref="KestrelServerOptions.ConfigureEndpointDefaults"/> enables HTTPS, this port uses TLS too. This relies on private members of Kestrel,
+    /// so prefer <see cref="AddEtcdServer"/>.
     /// </remarks>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        Func<ConnectionDelegate, ConnectionDelegate> lift = LiftLimits(kestrel);
-        SharedPortFactory ports = kestrel.ApplicationServices.GetRequiredService<SharedPortFactory>();
-        IServiceProvider services = kestrel.ApplicationServices;
-        kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
-        {
-            // This endpoint also receives the TLS connections. If the application's defaults accept them, they negotiate the protocol.
-            bool isSecure = EndpointDefaults.HaveEnabledTls(listen);
-            listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
-            if (isSecure)
-                listen.Use(AuthorityRepairPipe.Use);
-            listen.Use(lift);
-        });
-        kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
-        {
-            listen.Protocols = HttpProtocols.Http2;
-            listen.Use(next => connection => HoldAsync(services.GetRequiredService<MemberPublication>(), connection, next));
-            listen.Use(AuthorityRepairPipe.Use).Use(lift);
-        });
+        PortsOfApplication(kestrel).Listen(address, tls: null);
     }
 
     /// <summary>Listens for gRPC and HTTP/1.1 on one port with TLS.</summary>
@@ -166,51 +160,31 @@ public static class EtcdApiExtensions
     /// <param name="tls">The certificates.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="System.Security.Cryptography.CryptographicException">The certificate and the key do not match.</exception>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static void ListenEtcd(this KestrelServerOptions kestrel, IPEndPoint address, EtcdTls tls) => kestrel.ListenEtcd((EndPoint)address, tls);
 
     /// <summary>Listens with TLS on a port or a Unix socket. You can also listen on the same address without TLS.</summary>
     /// <inheritdoc cref="ListenEtcd(KestrelServerOptions, IPEndPoint, EtcdTls)"/>
+    [EditorBrowsable(EditorBrowsableState.Never)]
     public static void ListenEtcd(this KestrelServerOptions kestrel, EndPoint address, EtcdTls tls)
     {
         ArgumentNullException.ThrowIfNull(kestrel);
-        Func<ConnectionDelegate, ConnectionDelegate> lift = LiftLimits(kestrel);
-        IServiceProvider services = kestrel.ApplicationServices;
-        ServerCertificates certificates =
-            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
-        if (tls.TrustedRootsFile is not null)
-            services.GetService<OpenApiWarning>()?.RequiresCertificates = true;
-        kestrel.Listen(services.GetService<SharedPortFactory>()?.Add(address, PortProtocol.Tls) ?? address, listen =>
-        {
-            if (EndpointDefaults.HaveEnabledTls(listen))
-            {
-                throw new InvalidOperationException(
-                    $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
-                    + "ConfigureEndpointDefaults after ListenEtcd. To use the application's certificate, call ListenEtcd without EtcdTls.");
-            }
-            listen.UseHttps(new TlsHandshakeCallbackOptions
-            {
-                OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
-            });
-            listen.Use(CertificateRefusal.Use);
-            listen.Use(AuthorityRepairPipe.Use).Use(lift);
-        });
+        ArgumentNullException.ThrowIfNull(tls);
+        PortsOfApplication(kestrel).Listen(address, tls);
     }
 
-    // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
-    private static async Task HoldAsync(MemberPublication publication, ConnectionContext connection, ConnectionDelegate next)
+    private static void Map(IEndpointRouteBuilder endpoints)
     {
-        if (publication.HoldsCalls)
-            await publication.Serving.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!publication.HoldsCalls)
-            await next(connection).ConfigureAwait(false);
-    }
-
-    // The TLS counterpart of HoldAsync: offer only HTTP/1.1 until the member can serve. Probes would choose HTTP/2 and be held too.
-    private static SslServerAuthenticationOptions Offer(SslServerAuthenticationOptions options, IServiceProvider services)
-    {
-        if (services.GetService<MemberPublication>() is { HoldsCalls: true })
-            options.ApplicationProtocols = [SslApplicationProtocol.Http11];
-        return options;
+        IServiceProvider services = endpoints.ServiceProvider;
+        AddCalls(services.GetRequiredService<CallTable>(), services);
+        RouteGroupBuilder api = endpoints.MapGroup("").WithMetadata(services.GetRequiredService<ApplicationUrls>());
+        api.MapGrpcService<CallTable>().WithMetadata(services.GetRequiredService<OpenApiWarning>())
+            .Add(services.GetRequiredService<RequestAdmission>().Guard);
+        services.GetRequiredService<Probes>().Map(api);
+        services.GetRequiredService<EtcdMetrics>().Map(api);
+        if (services.GetRequiredService<IOptions<EtcdApiOptions>>().Value.ServesJson)
+            services.GetRequiredService<JsonGateway>().Map(api);
+        services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping.Register(services.GetRequiredService<MemberPublication>().GiveUp);
     }
 
     private static void AddCalls(CallTable calls, IServiceProvider services)
@@ -228,13 +202,14 @@ public static class EtcdApiExtensions
         ApiCalls.AddOwn(calls, services.GetRequiredService<HealthService>(), reflection);
     }
 
-    private static Func<ConnectionDelegate, ConnectionDelegate> LiftLimits(KestrelServerOptions kestrel)
+    // Sharing the application's server takes private members of Kestrel. AddEtcdServer needs none, so this remains only for released callers.
+    private static ApiPorts PortsOfApplication(KestrelServerOptions kestrel)
     {
         IServiceProvider services = kestrel.ApplicationServices;
         // A TLS port can be used without AddEtcdApi, so the service may be missing.
         ApiLimits limits = services.GetService<ApiLimits>() ?? new ApiLimits(null, services.GetRequiredService<ILogger<ApiLimits>>());
         limits.Remember(kestrel.Limits);
         services.GetService<ApplicationUrls>()?.Remember(kestrel, limits);
-        return limits.LiftForPort;
+        return new ApiPorts(kestrel, services) { HasDefaultTls = EndpointDefaults.HaveEnabledTls, LiftLimits = limits.LiftForPort };
     }
 }

@@ -24,7 +24,7 @@ public sealed class EtcdApiOptions
     public bool WaitsForCluster { get; set; }
 
     /// <summary>
-    /// The maximum number of client connections on the ports of <c>ListenEtcd</c>. Beyond it, an idle connection or the new one is closed.
+    /// The maximum number of client connections on the API's own ports. Beyond it, an idle connection or the new one is closed.
     /// </summary>
     /// <value>By default there is no limit. Each port always accepts 16 connections.</value>
     public int ConnectionsMax { get; set; } = int.MaxValue;

@@ -7,6 +7,7 @@ using Grpc.AspNetCore.Server;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.DataProtection;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
@@ -166,6 +167,51 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         Assert.Equal(7, await StreamsMaxAsync(_etcd));
     }
 
+    [Fact]
+    public async Task The_APIs_own_server_shares_no_endpoints_or_limits_with_the_application()
+    {
+        using CertificateFolder files = new();
+        int secure = TestServer.FreePort();
+        WebApplicationBuilder builder = WithOwnServer();
+        builder.Services.AddEtcdServer(
+            new IPEndPoint(IPAddress.Loopback, secure), new EtcdTls { CertificateFile = files["server.crt"], KeyFile = files["server.key"] });
+        builder.WebHost.ConfigureKestrel(static kestrel => kestrel.Limits.MaxRequestBodySize = 100);
+        await using WebApplication app = builder.Build();
+        app.MapPost("/own", (HttpContext context) => context.Request.Body.CopyToAsync(Stream.Null));
+        Assert.Contains("Remove the call", Assert.Throws<InvalidOperationException>(app.MapEtcdApi).Message, StringComparison.Ordinal);
+        await app.StartAsync();
+        await app.WaitUntilEtcdApiServesAsync();
+
+        Assert.Equal(HttpStatusCode.RequestEntityTooLarge, await PostAsync(_own, "/own", 200));
+        Assert.Equal(HttpStatusCode.NotFound, await PostAsync(_own, "/v3/kv/range", 0));
+        Assert.Equal(HttpStatusCode.NotFound, await PostAsync(_etcd, "/own", 0));
+        Assert.Equal(HttpStatusCode.OK, await PostAsync(_etcd, "/v3/kv/range", 200));
+        Assert.Equal(int.MaxValue, await StreamsMaxAsync(_etcd));
+        using X509Certificate2 certificate = files.Load("server");
+        using SocketsHttpHandler handler = new() { UseProxy = false };
+        handler.SslOptions.RemoteCertificateValidationCallback = (_, shown, _, _) => shown?.GetCertHashString() == certificate.GetCertHashString();
+        foreach (string url in (string[])[$"http://127.0.0.1:{_etcd}", $"https://127.0.0.1:{secure}"])
+        {
+            using GrpcChannel etcd = GrpcChannel.ForAddress(url, new() { HttpHandler = handler });
+            Assert.NotEqual(0UL, (await new Maintenance.MaintenanceClient(etcd).StatusAsync(new StatusRequest())).Leader);
+        }
+        await app.StopAsync();
+        await Assert.ThrowsAsync<HttpRequestException>(() => PostAsync(_etcd, "/v3/kv/range", 0));
+    }
+
+    [Fact]
+    public async Task The_applications_fallback_policy_protects_the_APIs_own_server()
+    {
+        WebApplicationBuilder builder = WithOwnServer();
+        builder.Services.AddDataProtection().PersistKeysToFileSystem(new DirectoryInfo(Path.Combine(_folder.Path, "cookie-keys")));
+        builder.Services.AddAuthentication().AddBearerToken();
+        builder.Services.AddAuthorization(static options => options.FallbackPolicy = options.DefaultPolicy);
+        await using WebApplication app = builder.Build();
+        await app.StartAsync();
+
+        Assert.Equal(HttpStatusCode.Unauthorized, await PostAsync(_etcd, "/v3/kv/range", 0));
+    }
+
     public async ValueTask DisposeAsync()
     {
         _http.Dispose();
@@ -183,6 +229,14 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
         byte[] settings = new byte[header[2]];
         await client.GetStream().ReadExactlyAsync(settings);
         return BinaryPrimitives.ReadInt32BigEndian(settings.Chunk(6).Single(setting => setting[1] == 3).AsSpan(2));
+    }
+
+    private WebApplicationBuilder WithOwnServer()
+    {
+        WebApplicationBuilder builder = WebApplication.CreateBuilder([$"--urls=http://127.0.0.1:{_own}"]);
+        builder.Logging.ClearProviders();
+        builder.Services.AddSingleton(_store).AddEtcdApi().AddEtcdServer(new IPEndPoint(IPAddress.Loopback, _etcd));
+        return builder;
     }
 
     private async Task<WebApplication> StartAsync(

@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
 using RaftKv.Etcd.Calls;
+using RaftKv.Etcd.Listening;
 using RaftKv.WebConsole;
 
 namespace RaftKv.Cli;

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
@@ -7,6 +8,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
+using RaftKv.Etcd.Listening;
 
 namespace RaftKv.Cli;
 
@@ -21,6 +23,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
 
     public void Listen(KestrelServerOptions kestrel)
     {
+        ApiPorts ports = ApiPorts.OfOwnServer(kestrel, kestrel.ApplicationServices);
         kestrel.AddServerHeader = false;
         if (settings.KeepAlive is var (interval, timeout))
             (kestrel.Limits.Http2.KeepAlivePingDelay, kestrel.Limits.Http2.KeepAlivePingTimeout) = (WholeSeconds(interval), WholeSeconds(timeout));
@@ -33,10 +36,7 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
                 connection.Features.Set(listener);
                 return next(connection);
             }));
-            if (listener.IsSecure)
-                kestrel.ListenEtcd(listener.Address, tls!);
-            else
-                kestrel.ListenEtcd(listener.Address);
+            ports.Listen(listener.Address, listener.IsSecure ? tls ?? throw new UnreachableException("A secure port has certificates.") : null);
         }
         kestrel.Limits.Http2.MaxStreamsPerConnection = settings.StreamsMax;
     }

@@ -11,7 +11,7 @@ namespace RaftKv.Etcd.Listening;
 /// <remarks>
 /// Kestrel has one set of limits for all endpoints, and a request can override only some of them. So if the application has endpoints of its own,
 /// the HTTP handler of each API port gets a private copy of the server's options. That takes reflection. If it fails, the application's limits apply
-/// everywhere.
+/// everywhere. Only <c>ListenEtcd</c> does this; a server of the API's own just calls <see cref="Lift"/>.
 /// </remarks>
 internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> logger)
 {
@@ -32,7 +32,7 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
     {
         (LimitValues before, LimitValues now) = (_before!, LimitValues.Of(limits));
         _isAlone = true;
-        Lift(limits);
+        Lift(limits, admission);
         if (now.Streams != before.Streams)
             limits.Http2.MaxStreamsPerConnection = now.Streams;
         if (now.Idle != before.Idle)
@@ -55,11 +55,11 @@ internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> 
         if (Detach(limits, nameof(Http2Limits)) is null)
             ApiLog.LimitsKept(logger);
         else
-            Lift((KestrelServerLimits)limits!);
+            Lift((KestrelServerLimits)limits!, admission);
         return http;
     }
 
-    private void Lift(KestrelServerLimits limits)
+    public static void Lift(KestrelServerLimits limits, RequestAdmission? admission)
     {
         limits.Http2.MaxStreamsPerConnection = int.MaxValue;
         limits.KeepAliveTimeout = IdleTime;

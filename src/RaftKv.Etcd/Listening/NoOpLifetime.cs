@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Hosting;
 
-namespace RaftKv.Cli;
+namespace RaftKv.Etcd.Listening;
 
-/// <summary>A host lifetime that does nothing, because <see cref="Server"/> handles signals and startup messages.</summary>
+/// <summary>A host lifetime that does nothing, because the owner of the host handles signals and startup messages.</summary>
 internal sealed class NoOpLifetime : IHostLifetime
 {
     public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

@@ -1,0 +1,100 @@
+using System.Net;
+using System.Net.Security;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using RaftKv.Etcd.Members;
+using RaftKv.Etcd.Memory;
+using RaftKv.Etcd.Users;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>Adds the API's ports to a Kestrel server.</summary>
+/// <param name="kestrel">The server.</param>
+/// <param name="services">The API's services.</param>
+internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider services)
+{
+    /// <summary>On a server that is shared with an application, whether its endpoint defaults have enabled TLS.</summary>
+    public Func<ListenOptions, bool> HasDefaultTls { get; init; } = static _ => false;
+
+    /// <summary>On a server that is shared with an application, the middleware that lifts its limits for one port.</summary>
+    public Func<ConnectionDelegate, ConnectionDelegate> LiftLimits { get; init; } = static http => http;
+
+    /// <summary>Prepares a server that has no other ports. Its limits can simply be lifted for all of them.</summary>
+    public static ApiPorts OfOwnServer(KestrelServerOptions kestrel, IServiceProvider services)
+    {
+        ApiLimits.Lift(kestrel.Limits, services.GetRequiredService<RequestAdmission>());
+        return new ApiPorts(kestrel, services);
+    }
+
+    public void Listen(EndPoint address, EtcdTls? tls)
+    {
+        if (tls is null)
+            ListenWithoutTls(address);
+        else
+            ListenWithTls(address, tls);
+    }
+
+    private void ListenWithoutTls(EndPoint address)
+    {
+        SharedPortFactory ports = services.GetRequiredService<SharedPortFactory>();
+        kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
+        {
+            // This endpoint also receives the TLS connections. If the application's defaults accept them, they negotiate the protocol.
+            bool isSecure = HasDefaultTls(listen);
+            listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
+            if (isSecure)
+                listen.Use(AuthorityRepairPipe.Use);
+            listen.Use(LiftLimits);
+        });
+        kestrel.Listen(ports.Add(address, PortProtocol.Http2), listen =>
+        {
+            listen.Protocols = HttpProtocols.Http2;
+            listen.Use(next => connection => HoldAsync(services.GetRequiredService<MemberPublication>(), connection, next));
+            listen.Use(AuthorityRepairPipe.Use).Use(LiftLimits);
+        });
+    }
+
+    private void ListenWithTls(EndPoint address, EtcdTls tls)
+    {
+        ServerCertificates certificates =
+            new(tls, services.GetService<TimeProvider>() ?? TimeProvider.System, services.GetRequiredService<ILogger<EtcdTls>>());
+        if (tls.TrustedRootsFile is not null)
+            services.GetService<OpenApiWarning>()?.RequiresCertificates = true;
+        kestrel.Listen(services.GetService<SharedPortFactory>()?.Add(address, PortProtocol.Tls) ?? address, listen =>
+        {
+            if (HasDefaultTls(listen))
+            {
+                throw new InvalidOperationException(
+                    $"The etcd API at {address} has two TLS settings: EtcdTls, and UseHttps in ConfigureEndpointDefaults. To use EtcdTls, call "
+                    + "ConfigureEndpointDefaults after ListenEtcd. To use the application's certificate, call ListenEtcd without EtcdTls.");
+            }
+            listen.UseHttps(new TlsHandshakeCallbackOptions
+            {
+                OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
+            });
+            listen.Use(CertificateRefusal.Use);
+            listen.Use(AuthorityRepairPipe.Use).Use(LiftLimits);
+        });
+    }
+
+    // gRPC clients send calls to any member that completes the HTTP/2 handshake. So a member delays the handshake until it can serve.
+    private static async Task HoldAsync(MemberPublication publication, ConnectionContext connection, ConnectionDelegate next)
+    {
+        if (publication.HoldsCalls)
+            await publication.Serving.WaitAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!publication.HoldsCalls)
+            await next(connection).ConfigureAwait(false);
+    }
+
+    // The TLS counterpart of HoldAsync: offer only HTTP/1.1 until the member can serve. Probes would choose HTTP/2 and be held too.
+    private static SslServerAuthenticationOptions Offer(SslServerAuthenticationOptions options, IServiceProvider services)
+    {
+        if (services.GetService<MemberPublication>() is { HoldsCalls: true })
+            options.ApplicationProtocols = [SslApplicationProtocol.Http11];
+        return options;
+    }
+}

@@ -1,0 +1,60 @@
+using System.Net;
+using Microsoft.AspNetCore.Authentication;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace RaftKv.Etcd.Listening;
+
+/// <summary>An address of <see cref="ApiServer"/>.</summary>
+internal sealed record ApiAddress(EndPoint EndPoint, EtcdTls? Tls);
+
+/// <summary>
+/// A second Kestrel server in an application, only for the API. Kestrel has one set of limits and addresses per server, so this is how the API gets
+/// its own with public members alone. Requests use the application's services.
+/// </summary>
+internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRouteBuilder> map) : IHostedService, IDisposable
+{
+    private WebApplication? _server;
+
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        // The empty builder ignores the application's --urls and Kestrel settings.
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
+        {
+            ApiPorts ports = ApiPorts.OfOwnServer(kestrel, services);
+            foreach (ApiAddress address in services.GetServices<ApiAddress>())
+                ports.Listen(address.EndPoint, address.Tls);
+        });
+        builder.Services.AddSingleton(services.GetRequiredService<ILoggerFactory>())
+            .AddSingleton<IConnectionListenerFactory>(services.GetRequiredService<SharedPortFactory>())
+            .AddSingleton<IHttpContextFactory>(new DefaultHttpContextFactory(services))
+            .AddSingleton<IHostLifetime, NoOpLifetime>();
+        _server = builder.Build();
+        _server.Run(Pipeline());
+        return _server.StartAsync(cancellationToken);
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => _server?.StopAsync(cancellationToken) ?? Task.CompletedTask;
+
+    public void Dispose() => ((IDisposable?)_server)?.Dispose();
+
+    // Adds the middleware that WebApplication adds automatically. Without it, a fallback policy would seem to protect the API, but would not.
+    private RequestDelegate Pipeline()
+    {
+        IServiceProviderIsService registered = services.GetRequiredService<IServiceProviderIsService>();
+        IApplicationBuilder api = new ApplicationBuilder(services).UseRouting();
+        if (registered.IsService(typeof(IAuthenticationSchemeProvider)))
+            api.UseAuthentication();
+        if (registered.IsService(typeof(IAuthorizationHandlerProvider)))
+            api.UseAuthorization();
+        return api.UseEndpoints(map).Build();
+    }
+}
