@@ -128,7 +128,7 @@ public sealed class EtcdDirectory : IDisposable
             throw new EtcdFileException(logFolder, $"begins with entry {log.FirstIndex}: files before that are missing. {Advice}");
         EtcdDirectory directory = new(database, meta, log, cut?.Members ?? new EtcdMembership());
         directory.Settle(cut?.Index ?? 0, stored, hasMembers, logFolder);
-        if (directory.Members.OldKeys.First is { } key)
+        if (directory.Members.V2Keys.First is { } key)
         {
             throw new EtcdFileException(
                 Path.GetDirectoryName(files)!, $"holds keys of etcd's old v2 store, such as {key}, which RaftKv does not support; "

@@ -37,7 +37,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly RequestRules _rules;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly CacheDeclarations _caches = new(TimeProvider.System);
+    private readonly DeclaredCachePrefixes _caches = new(TimeProvider.System);
     private readonly LeaderEvents _leaderEvents;
 
     private KeyValueStore(StoreParts parts, KeyValueStoreOptions options)
@@ -610,7 +610,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         try
         {
-            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
+            await DropOldValuesAsync(prefix, DeclaredCachePrefixes.Mark, token).InPlace();
             _caches.Declared(prefix);
         }
         catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)

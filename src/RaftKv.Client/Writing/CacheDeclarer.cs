@@ -10,7 +10,7 @@ namespace RaftKv.Client.Writing;
 /// <summary>Tells the servers which keys are cache entries, so that replaced and removed entries leave the history.</summary>
 internal sealed class CacheDeclarer(CallRunner calls, TimeProvider time, ILogger log)
 {
-    private readonly CacheDeclarations _declarations = new(time);
+    private readonly DeclaredCachePrefixes _declarations = new(time);
 
     /// <summary>Declares the put's key prefix if necessary. If the servers reject the declaration, the put is still sent.</summary>
     public async ValueTask BeforePutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)

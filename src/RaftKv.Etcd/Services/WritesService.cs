@@ -32,7 +32,7 @@ internal sealed class WritesService(
 
     public override async Task<DeclareCacheResponse> DeclareCache(DeclareCacheRequest request, ServerCallContext context)
     {
-        await store.DropOldValuesAsync(request.KeyPrefix.Memory, CacheDeclarations.Mark, context.CancellationToken).ConfigureAwait(false);
+        await store.DropOldValuesAsync(request.KeyPrefix.Memory, DeclaredCachePrefixes.Mark, context.CancellationToken).ConfigureAwait(false);
         return new DeclareCacheResponse();
     }
 

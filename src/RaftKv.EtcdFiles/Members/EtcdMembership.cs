@@ -35,7 +35,7 @@ public sealed class EtcdMembership
     public string? Version { get; internal set; }
 
     /// <summary>The clients' keys in the v2 store. They are tracked here, because etcd stores the members in the v2 store too.</summary>
-    internal OldStoreKeys OldKeys { get; } = new();
+    internal V2StoreKeys V2Keys { get; } = new();
 
     internal void Add(EtcdMemberInfo member) => _members[member.Id] = member;
 
@@ -64,7 +64,7 @@ public sealed class EtcdMembership
             return ApplyConfiguration(entry.Data.Span);
         EtcdRequestKind kind = EtcdRequest.KindOf(entry.Data.Span);
         if (kind == EtcdRequestKind.OldStore && EtcdRequest.ReadOld(entry.Data.Span) is { } old)
-            OldKeys.Apply(old, entry.Index);
+            V2Keys.Apply(old, entry.Index);
         return kind == EtcdRequestKind.Membership && ApplyRequest(entry.Data.Span);
     }
 

@@ -77,7 +77,7 @@ internal static class MembershipFile
             using JsonDocument store = JsonDocument.Parse(json, Deep);
             JsonElement root = Child(store.RootElement, "Root");
             EtcdMembership members = new();
-            AddKeys(members.OldKeys, OldStoreKeys.Root[..^1], Child(Child(root, "Children"), "1"));
+            AddKeys(members.V2Keys, V2StoreKeys.Root[..^1], Child(Child(root, "Children"), "1"));
             JsonElement cluster = Child(Child(root, "Children"), "0");
             foreach (JsonProperty member in Names(Child(Child(cluster, "Children"), "members")))
                 members.Add(Read(member));
@@ -95,14 +95,14 @@ internal static class MembershipFile
     }
 
     // Only directories have a Children object, which may be empty.
-    private static void AddKeys(OldStoreKeys keys, string path, JsonElement node)
+    private static void AddKeys(V2StoreKeys keys, string path, JsonElement node)
     {
         if (Child(node, "Children").ValueKind == JsonValueKind.Object)
         {
             foreach (JsonProperty child in Names(node))
                 AddKeys(keys, $"{path}/{child.Name}", child.Value);
         }
-        else if (path.Length >= OldStoreKeys.Root.Length)
+        else if (path.Length >= V2StoreKeys.Root.Length)
         {
             keys.Add(path, Child(node, "ExpireTime") is { ValueKind: JsonValueKind.String } time && time.TryGetDateTimeOffset(out DateTimeOffset end)
                 ? Math.Max(0, (end - DateTimeOffset.UnixEpoch).Ticks) * TimeSpan.NanosecondsPerTick

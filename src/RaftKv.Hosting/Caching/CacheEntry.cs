@@ -41,7 +41,7 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
     /// <summary>Returns null if the bytes are not a cache entry.</summary>
     public static CacheEntry? Read(ReadOnlyMemory<byte> stored)
     {
-        if (stored.Length < HeaderBytes || !stored.Span.StartsWith(CacheDeclarations.Mark.Span))
+        if (stored.Length < HeaderBytes || !stored.Span.StartsWith(DeclaredCachePrefixes.Mark.Span))
             return null;
         long endsAt = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[1..]);
         long sliding = BinaryPrimitives.ReadInt64LittleEndian(stored.Span[9..]);
@@ -53,7 +53,7 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
     public byte[] Write()
     {
         byte[] stored = new byte[HeaderBytes + Value.Length];
-        CacheDeclarations.Mark.CopyTo(stored);
+        DeclaredCachePrefixes.Mark.CopyTo(stored);
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), EndsAt);
         // Release 0.1.0 checks only whether this field is zero, so replicas of both releases can share entries.
         long sliding = UsedUntil == 0 ? (long)Sliding.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | UsedUntil;

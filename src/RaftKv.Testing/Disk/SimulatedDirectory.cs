@@ -112,7 +112,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
             if (names.Locked)
                 throw new StorageLockedException($"{Path} is locked by another live process.");
             names.Locked = true;
-            return new Hold(disk, names, _boot);
+            return new HeldLock(disk, names, _boot);
         }
     }
 
@@ -149,7 +149,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
             throw new StorageFailedException($"A flush of the directory {Path} failed; it accepts nothing further.");
     }
 
-    private sealed class Hold(SimulatedDisk disk, SimulatedNames names, int boot) : IDisposable
+    private sealed class HeldLock(SimulatedDisk disk, SimulatedNames names, int boot) : IDisposable
     {
         private bool _released;
 

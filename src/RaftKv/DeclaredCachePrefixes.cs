@@ -2,7 +2,7 @@ namespace RaftKv;
 
 /// <summary>Tracks the key prefixes that a store or client has declared as a distributed cache, so that each is declared once.</summary>
 /// <remarks>The cache's puts carry <see cref="PutOptions.CachePrefix"/>, which reaches the store through any decorator.</remarks>
-internal sealed class CacheDeclarations(TimeProvider time)
+internal sealed class DeclaredCachePrefixes(TimeProvider time)
 {
     // Bounded, because each declaration is permanent and a decorator might add a different prefix for each user.
     private const int PrefixesMax = 64;

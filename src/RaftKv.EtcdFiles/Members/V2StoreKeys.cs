@@ -6,7 +6,7 @@ namespace RaftKv.EtcdFiles.Members;
 /// Tracks the clients' keys in etcd's v2 store, which RaftKv does not support. If the log does not show whether a request succeeded, the key is
 /// assumed to exist, so that no key is lost unnoticed. An unconditional delete resolves the doubt.
 /// </summary>
-internal sealed class OldStoreKeys
+internal sealed class V2StoreKeys
 {
     /// <summary>The path prefix of the clients' keys.</summary>
     public const string Root = "/1/";
