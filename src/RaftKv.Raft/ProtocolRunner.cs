@@ -71,6 +71,8 @@ internal sealed class ProtocolRunner
         Touch();
     }
 
+    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat) => IsFaulted ? null : _dispatcher.RespondWhileInstalling(heartbeat);
+
     public ReceiveStatus Receive(Message message)
     {
         if (_fault is not null)

@@ -236,7 +236,7 @@ public sealed class RaftCore
     public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
     {
         ArgumentNullException.ThrowIfNull(heartbeat);
-        return _runner.IsFaulted ? null : (_protocol.Role as FollowerRole)?.RespondWhileInstalling(heartbeat);
+        return _runner.RespondWhileInstalling(heartbeat);
     }
 
     /// <summary>Reports progress in fetching a snapshot. The core notifies the leader, so that the leader keeps waiting.</summary>

@@ -25,6 +25,12 @@ internal sealed class Dispatcher(Protocol protocol)
         return status;
     }
 
+    /// <inheritdoc cref="RaftCore.RespondWhileInstalling"/>
+    public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat) =>
+        Judge(heartbeat) == ReceiveStatus.Accepted && heartbeat.Term == protocol.Term && protocol.Role is FollowerRole follower
+            ? follower.RespondWhileInstalling(heartbeat)
+            : null;
+
     private ReceiveStatus Judge(Message message)
     {
         if (message.Group != protocol.Options.Group)

@@ -138,9 +138,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     /// <inheritdoc cref="RaftCore.RespondWhileInstalling"/>
     public HeartbeatResponse? RespondWhileInstalling(Heartbeat heartbeat)
     {
-        bool isFromLeader = heartbeat.Group == Protocol.Options.Group && heartbeat.To == Protocol.Self
-            && heartbeat.From == Protocol.Leader && heartbeat.Term == Protocol.Term;
-        if (!isFromLeader || heartbeat.Round <= 0 || heartbeat.Commit > Protocol.Log.LastIndex || !Protocol.IsVoteDurable)
+        if (heartbeat.From != Protocol.Leader || heartbeat.Round <= 0 || heartbeat.Commit > Protocol.Log.LastIndex || !Protocol.IsVoteDurable)
             return null;
         // The leader's lease relies on the election timeout starting over (thesis 6.4.1).
         HeardFrom(heartbeat.From);

@@ -61,7 +61,7 @@ internal sealed class LogRetention
         if (_peersApplied.TryGetValue(peer, out LogIndex known))
         {
             _peersApplied[peer] = LogIndex.Max(known, applied);
-            Transfers.AllApplied(_peersApplied.Values.Min());
+            Transfers.AllApplied(SlowestPeer()!.Value);
         }
     }
 
@@ -140,8 +140,8 @@ internal sealed class LogRetention
         bool keepsNothing = nowTick - _hadRoomAt > _shortTicksMax;
         bool isLow = isShort || _isLowOnSpace?.Invoke() == true;
         LogIndex keptFrom = !_givesState ? LogIndex.Zero : keepsNothing ? through : isLow ? _bytesWhenLow.First : _bytes.First;
-        foreach (LogIndex peer in _peersApplied.Values)
-            through = LogIndex.Min(through, LogIndex.Max(peer, keptFrom));
+        if (SlowestPeer() is { } slowest)
+            through = LogIndex.Min(through, LogIndex.Max(slowest, keptFrom));
         through = Transfers.Limit(through, spareBytes: keepsNothing ? ReleaseBytesMin : isLow ? _keptWhenLow : null, nowTick);
         bool isLarge = _marks.TryPeek(out LogIndex mark) && mark <= through;
         if (through.Value - _released.Value < (isLow || isLarge ? 1 : _entriesMin))
@@ -149,4 +149,7 @@ internal sealed class LogRetention
         _isReleasing = true;
         return through;
     }
+
+    // The lowest index that a peer has durably applied, or null if there are no peers.
+    private LogIndex? SlowestPeer() => _peersApplied.Count == 0 ? null : _peersApplied.Values.Min();
 }
