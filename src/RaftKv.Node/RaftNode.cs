@@ -65,6 +65,9 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <inheritdoc cref="GroupParts.IsWritten"/>
     internal bool IsWritten => _parts.IsWritten;
 
+    /// <inheritdoc cref="GroupParts.IsConfiguredInitialMember"/>
+    internal bool IsConfiguredInitialMember => _parts.IsConfiguredInitialMember;
+
     /// <summary>Starts a node with an existing state machine, which is in memory or has its own storage.</summary>
     /// <param name="options">The node's options.</param>
     /// <param name="machine">The state machine. The caller disposes of it after the node.</param>

@@ -192,7 +192,7 @@ public sealed class KeyValueStoreOptions
     /// <value>
     /// Bytes; 0 for no limit, otherwise at least 1 MiB. The history can exceed it by about two seconds of writes. Default null, which means 256 MiB
     /// in a cluster that was bootstrapped with <see cref="Peers"/>. It also means 256 MiB if the store has no other retention and was smaller than 64
-    /// MiB when it got its first replicated object. Otherwise null means no limit.
+    /// MiB when it got its first replicated object, or was first used by Orleans or FusionCache. Otherwise null means no limit.
     /// </value>
     public long? HistoryBytesMax { get; init; }
 

@@ -37,7 +37,8 @@ internal sealed class StoreParts
         WriteAdmission guard = new(machine, options.StoreBytesMax);
         Proposer = new StoreProposer(node, Rules, guard, options.RequestTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        History = new HistorySize(node, Reader, options);
+        HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
+        History = new HistorySize(node, Reader, policy, StoreLog.Of(options));
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupKeeper(node, machine, Reader, Records, new BackupSettings(options, backup));
@@ -183,7 +184,7 @@ internal sealed class StoreParts
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
         await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient, CancellationToken.None).InPlace();
-        if (History.BoundForObjects(usedBytes) is { } bound)
+        if (History.Policy.BoundForObjects(usedBytes) is { } bound)
             await Records.ChangeAsync([bound]).InPlace();
     }
 

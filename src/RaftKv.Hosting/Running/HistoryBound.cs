@@ -23,7 +23,7 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
             {
                 // Catch up first, because a lagging member's store size does not reflect the cluster's.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
-                if (store.History.BoundForObjects(store.Status.StoreBytesUsed) is { } bound)
+                if (store.History.Policy.BoundForObjects(store.Status.StoreBytesUsed) is { } bound)
                     await store.Records.ChangeAsync([bound], stoppingToken).ConfigureAwait(false);
                 return;
             }

@@ -25,6 +25,8 @@ internal static class BindingFile
         TemporaryFile.Write(directory, TemporaryName, Name, bytes, replaces: true);
     }
 
+    public static bool Exists(IStorageDirectory directory) => directory.Exists(Name);
+
     /// <summary>Returns null if the file does not exist.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     public static PeerReport? Read(IStorageDirectory directory)

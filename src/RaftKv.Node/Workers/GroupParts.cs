@@ -43,7 +43,9 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         ProposalLimit = new RequestLimit(options.PendingProposalsMax, host.Memory.Requests);
         ReadLimit = new RequestLimit(options.PendingReadsMax, host.Memory.Requests);
         EntryStore store = new(host.Log, id, InitialConfiguration.Of(members, options));
-        CompareMembers(store, members, options);
+        LoggedMembers? logged = store.LoggedMembers;
+        IsConfiguredInitialMember = logged is { AreFounders: true } && logged.Present.IsMember(options.NodeId) && !host.HasBinding;
+        CompareMembers(store, logged, members, options);
         IStateMachine machine = openMachine(store);
         _revisions = machine as IRevisionedMachine;
         Envelopes = machine.KeepsCommands ? null : host.Envelopes;
@@ -57,6 +59,9 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)
             _joining = new JoinWorker(this, host.Transport, host.Services, options, options.Address ?? host.ListenEndPoint!);
     }
+
+    /// <summary>Whether, at opening, the group still had its initial members, and these were configured instead of discovered.</summary>
+    public bool IsConfiguredInitialMember { get; }
 
     public GroupId Id { get; }
 
@@ -173,9 +178,8 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
             await closeMachine().InPlace();
     }
 
-    private void CompareMembers(EntryStore store, NodeId[] named, RaftNodeOptions options)
+    private void CompareMembers(EntryStore store, LoggedMembers? record, NodeId[] named, RaftNodeOptions options)
     {
-        LoggedMembers? record = store.LoggedMembers;
         InitialMembersCheck.Require(
             record, named, options, store.Incarnation(_host.Incarnation),
             unknown => NodeLog.MembersUnknown(_host.Logger, options.NodeId, Id, unknown));

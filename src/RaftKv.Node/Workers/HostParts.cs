@@ -159,6 +159,9 @@ internal sealed class HostParts : IObservedHost
     /// <summary>Why the host has failed, or null. It is set before the groups are notified, so a group that starts meanwhile finds it.</summary>
     public RaftKvException? Fault => _fault;
 
+    /// <summary>Whether this node has taken part in a bootstrap through discovery.</summary>
+    public bool HasBinding => BindingFile.Exists(_directory.Root);
+
     /// <summary>Opens all resources without starting anything.</summary>
     public static HostParts Open(RaftNodeOptions options)
     {

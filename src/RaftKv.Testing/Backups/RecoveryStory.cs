@@ -56,7 +56,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
             LockOneFile();
         Check.CheckAll(samples: 2);
         Check.CheckWindow(share: 0.5);
-        if (!Live.HasDrawnId && Live.Store.History.ReadBound() == 0)
+        if (!Live.HasDrawnId && Live.Store.History.Policy.ReadBound() == 0)
             throw new SimulationException("Restore: the restored cluster has lost the history bound that Peers gives it.");
     }
 

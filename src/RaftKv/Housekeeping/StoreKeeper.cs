@@ -97,7 +97,7 @@ internal sealed class StoreKeeper : IDisposable
     }
 
     private ChangeRecordsCommand? DueRecord(RaftNodeStatus status) =>
-        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _size.DueRecord : null;
+        status.ActiveFormat.Machine >= MachineFormat.Second && _machine.Alarms.Count == 0 ? _size.Policy.DueRecord : null;
 
     private ChangeAlarmCommand Raise(AlarmKind kind) =>
         new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_alarmsStay }, isOver: false);
@@ -154,7 +154,7 @@ internal sealed class StoreKeeper : IDisposable
     {
         NodeId node = _node.Status.NodeId;
         if (done is ChangeRecordsCommand)
-            _size.IsRecorded = true;
+            _size.Policy.IsRecorded = true;
         else if (done is CompactCommand compaction)
             StoreLog.Compacted(_logger, node, compaction.Revision);
         else if (done is ChangeAlarmCommand { IsOver: true } over)

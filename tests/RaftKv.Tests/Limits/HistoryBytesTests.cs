@@ -14,6 +14,7 @@ namespace RaftKv.Tests.Limits;
 public sealed class HistoryBytesTests
 {
     private const int Megabyte = 1024 * 1024;
+    private const string PredatesPeers = "raftkv/older-than-peers";
 
     [Theory]
     [InlineData(2, 200)]
@@ -91,19 +92,11 @@ public sealed class HistoryBytesTests
         KeyValueStoreOptions alone = new() { DataDirectory = folder.Path };
         if (story == "grown")
             await (await KeyValueStore.OpenAsync(alone)).DisposeAsync();
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
-        {
-            DataDirectory = folder.Path,
-            Listen = address,
-            Peers = address.ToString(),
-            Voters = 1,
-            RequestTimeout = OneMember.RequestTime,
-        });
-        const string Record = "raftkv/older-than-peers";
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
         if (story == "grown")
-            await Until.True(async () => await store.Records.GetAsync(Record) is not null, "it is on record");
+            await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "it is on record");
         else if (!isBounded)
-            await store.Records.ChangeAsync([new RecordChange { Name = Record }]);
+            await store.Records.ChangeAsync([new RecordChange { Name = PredatesPeers }]);
         await store.WaitForLeaderAsync();
 
         // As with a large store.
@@ -114,11 +107,62 @@ public sealed class HistoryBytesTests
                 return store.History.BytesMax == (isBounded ? 256 * Megabyte : 0);
             },
             "the bound is known");
-        Assert.Equal(isBounded, await store.Records.GetAsync(Record) is null);
+        Assert.Equal(isBounded, await store.Records.GetAsync(PredatesPeers) is null);
 
-        await store.Records.ChangeAsync([store.History.BoundForObjects(usedBytes: 0)!]);
-        await Until.True(() => store.History.ReadBound() == 256 * Megabyte, "an object or an integration has bounded the small store");
+        await store.Records.ChangeAsync([store.History.Policy.BoundForObjects(usedBytes: 0)!]);
+        await Until.True(() => store.History.Policy.ReadBound() == 256 * Megabyte, "an object or an integration has bounded the small store");
     }
+
+    [Theory]
+    [InlineData(7)]
+    [InlineData(202612270001)]
+    [InlineData(20261227000001)]
+    public async Task A_store_that_is_given_Peers_later_keeps_its_history_whatever_its_member_ID(long id)
+    {
+        using TemporaryFolder folder = new();
+        IPEndPoint address = FreePorts.Pick(1)[0];
+        await using (KeyValueStore alone = await KeyValueStore.OpenAsync(new() { DataDirectory = folder.Path, NodeId = new NodeId(id) }))
+        {
+            // Leaves the directory as earlier releases did, without a record.
+            alone.History.Policy.IsRecorded = true;
+            await alone.WaitForLeaderAsync();
+        }
+
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
+
+        Assert.Equal(0, store.History.Policy.ReadBound());
+        await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
+    }
+
+    [Fact]
+    public async Task A_cluster_without_Peers_whose_IDs_look_generated_records_that_it_predates_Peers()
+    {
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(new()
+        {
+            Storage = new SimulatedDisk(new SplittableRandom(1)).Root,
+            NodeId = new NodeId(202612270001),
+            RequestTimeout = OneMember.RequestTime,
+        });
+
+        await Until.True(async () => await store.Records.GetAsync(PredatesPeers) is not null, "the decision is recorded");
+    }
+
+    [Fact]
+    public async Task A_cluster_bootstrapped_through_Peers_keeps_the_default_bound_after_a_restart()
+    {
+        using TemporaryFolder folder = new();
+        IPEndPoint address = FreePorts.Pick(1)[0];
+        await using (KeyValueStore first = await KeyValueStore.OpenAsync(WithPeers(folder, address)))
+            await first.PutAsync("k", "v");
+
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(WithPeers(folder, address));
+
+        Assert.Equal(256 * Megabyte, store.History.Policy.ReadBound());
+        Assert.Null(store.History.Policy.DueRecord);
+    }
+
+    private static KeyValueStoreOptions WithPeers(TemporaryFolder folder, IPEndPoint address) =>
+        new() { DataDirectory = folder.Path, Listen = address, Peers = address.ToString(), Voters = 1, RequestTimeout = OneMember.RequestTime };
 
     private static void Write(MvccStore store, Action<MvccWriteTransaction> change)
     {

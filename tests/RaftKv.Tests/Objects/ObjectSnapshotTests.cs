@@ -110,8 +110,8 @@ public sealed class ObjectSnapshotTests
                 return member.Store.History.BytesMax == 256 << 20;
             },
             "the bound holds once the store is large");
-        Assert.Null(member.Store.History.BoundForObjects(usedBytes: 64 << 20));
-        Assert.Null(keeping.History.BoundForObjects(usedBytes: 0));
+        Assert.Null(member.Store.History.Policy.BoundForObjects(usedBytes: 64 << 20));
+        Assert.Null(keeping.History.Policy.BoundForObjects(usedBytes: 0));
     }
 
     [Fact]

@@ -57,7 +57,7 @@ internal static class RestoredDirectory
                     batch.Compact(batch.Revision);
                 }
                 if (options.Members.Count <= 1 && (skippedRevisions > 0 || options.Peers is not null || options.PeerSource is not null))
-                    StoreTables.PutRecord(batch, KeyRange.Bytes(HistorySize.RestoredRecord), []);
+                    StoreTables.PutRecord(batch, KeyRange.Bytes(HistoryPolicy.RestoredRecord), []);
                 batch.Commit(store.Applied);
             }
             store.Checkpoint();

@@ -1,0 +1,93 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Records;
+
+namespace RaftKv.Housekeeping;
+
+/// <summary>Decides whether the default history limit applies, and keeps the records that all members base this decision on.</summary>
+/// <remarks>
+/// The default applies to a cluster that was bootstrapped with Peers, and to a store that was small when it got a replicated object. Each fact has
+/// its own record, because earlier releases read and write these records while they share a cluster with this one.
+/// </remarks>
+internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValueStoreOptions options, Func<bool> isConfiguredInitialMember)
+{
+    /// <summary>The only member was restored without history, so its configured ID does not mean that the cluster predates Peers.</summary>
+    public const string RestoredRecord = "raftkv/restored";
+
+    /// <summary>A store of this size may keep its history on purpose.</summary>
+    public const long LargeStoreBytes = 64 * 1024 * 1024;
+
+    private const long DefaultBytesMax = 256 * 1024 * 1024;
+
+    // The cluster existed before it was given Peers, and keeps its history.
+    private const string PredatesPeersRecord = "raftkv/older-than-peers";
+
+    // The store was small when it got a replicated object or an integration, whose writes accumulate history that the user did not ask for.
+    private const string ObjectsRecord = "raftkv/bound-for-objects";
+
+    private readonly bool _usesPeers = options is { Peers: not null } or { PeerSource: not null };
+    private bool? _isRestored;
+
+    /// <summary>Whether the history is limited by age or by the number of revisions.</summary>
+    public bool HasOtherBound => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
+
+    /// <summary>The limit according to the options alone, or 0 for none. The records may change it.</summary>
+    public long ConfiguredBound => options.HistoryBytesMax ?? (_usesPeers ? DefaultBytesMax : 0);
+
+    /// <summary>Whether this member has written <see cref="DueRecord"/>.</summary>
+    public bool IsRecorded { get; set; }
+
+    /// <summary>The change that the leader should propose, so that the decision outlasts the current members. Null if none is due.</summary>
+    public ChangeRecordsCommand? DueRecord => !IsRecorded && DueChange() is { } change ? new([change]) : null;
+
+    private bool IsBoundByPeers => _usesPeers && options.HistoryBytesMax is null;
+
+    private bool HasNoOption => options.HistoryBytesMax is null && !HasOtherBound;
+
+    // Earlier releases did not record that Peers bootstrapped a cluster. Once its initial members have left, only the IDs show it: Peers generates
+    // IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove only that a cluster predates Peers.
+    private bool HasConfiguredId =>
+        node.Status.Raft.Configuration.Members().Any(static member => member.Value is < 100_000_000_000 or > 999_999_999_999);
+
+    private bool HasConfiguredMember => HasConfiguredId || isConfiguredInitialMember();
+
+    /// <summary>Returns the limit, or 0 for none.</summary>
+    /// <exception cref="RaftKvException">The store cannot be read.</exception>
+    public long ReadBound()
+    {
+        bool predatesPeers = IsBoundByPeers && ((HasConfiguredMember && !Has(RestoredRecord)) || Has(PredatesPeersRecord));
+        long bound = predatesPeers ? 0 : ConfiguredBound;
+        return bound == 0 && HasNoOption && Has(ObjectsRecord) ? DefaultBytesMax : bound;
+    }
+
+    /// <summary>Returns the record that enables the default limit, or null if a retention is configured or the store is large.</summary>
+    public RecordChange? BoundForObjects(long usedBytes) =>
+        HasNoOption && usedBytes < LargeStoreBytes ? new RecordChange { Name = ObjectsRecord } : null;
+
+    private RecordChange? DueChange()
+    {
+        if (_usesPeers)
+            return IsBoundByPeers && HasConfiguredMember && IsRestored() == false ? new RecordChange { Name = PredatesPeersRecord } : null;
+        // The cluster runs without Peers. Make sure that it does not pass for a new one if it is given Peers later.
+        if (!HasConfiguredId)
+            return new RecordChange { Name = PredatesPeersRecord };
+        return IsRestored() == true ? new RecordChange { Name = RestoredRecord, IsDeletion = true } : null;
+    }
+
+    // Returns null while the store cannot be read.
+    private bool? IsRestored()
+    {
+        try
+        {
+            return _isRestored ??= Has(RestoredRecord);
+        }
+        catch (RaftKvException)
+        {
+            return null;
+        }
+    }
+
+    private bool Has(string record) => reader.Read(view => view.GetBlob(BlobNames.Record(KeyRange.Bytes(record)))) is not null;
+}
