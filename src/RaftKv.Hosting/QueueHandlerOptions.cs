@@ -1,4 +1,5 @@
 using RaftKv.Coordination;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Hosting;
 
@@ -26,8 +27,7 @@ public sealed class QueueHandlerOptions
 
     internal TakeOptions ForTaking() => new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan };
 
-    internal TimeSpan DelayAfter(int attempt) =>
-        TimeSpan.FromTicks((long)Math.Min(RetryDelay.Ticks * Math.Pow(2, Math.Min(attempt - 1, 62)), RetryDelayMax.Ticks));
+    internal TimeSpan DelayAfter(int attempt) => Backoff.Delay(RetryDelay, RetryDelayMax, attempt);
 
     /// <summary>Describes the first option that is out of range, or returns null.</summary>
     internal string? FindProblem() =>

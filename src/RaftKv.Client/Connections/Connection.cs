@@ -27,7 +27,7 @@ internal sealed class Connection : IDisposable
     private volatile Task<Exception?>? _probe;
     private volatile bool _isDisposed;
     private long _restsSince;
-    private long _restTicks;
+    private long _failures;
 
     public Connection(Uri address, RaftKvClientOptions options, ChannelFactory channels, TimeProvider time, ILogger log)
     {
@@ -71,8 +71,8 @@ internal sealed class Connection : IDisposable
     public Facts.FactsClient Facts { get; }
 
     /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
-    public bool IsResting => Volatile.Read(ref _restTicks) is > 0 and var ticks
-        && _time.GetElapsedTime(Volatile.Read(ref _restsSince)).Ticks < ticks;
+    public bool IsResting => Volatile.Read(ref _failures) is > 0 and var failures
+        && _time.GetElapsedTime(Volatile.Read(ref _restsSince)) < Backoff.Delay(RestMin, RestMax, failures);
 
     /// <summary>Whether the server has responded on the current connection.</summary>
     public bool IsReached => _probe is { IsCompletedSuccessfully: true, Result: null };
@@ -100,7 +100,7 @@ internal sealed class Connection : IDisposable
     /// <summary>Ends the backoff after a response.</summary>
     public void Wake()
     {
-        if (Volatile.Read(ref _restTicks) != 0 && Interlocked.Exchange(ref _restTicks, 0) != 0)
+        if (Volatile.Read(ref _failures) != 0 && Interlocked.Exchange(ref _failures, 0) != 0)
             ClientLog.Answers(_log, Address);
     }
 
@@ -111,9 +111,9 @@ internal sealed class Connection : IDisposable
         // Concurrent requests see the same failure, which must extend the backoff only once.
         if (IsResting)
             return;
-        long before = Volatile.Read(ref _restTicks);
+        long before = Volatile.Read(ref _failures);
         Volatile.Write(ref _restsSince, _time.GetTimestamp());
-        if (Interlocked.Exchange(ref _restTicks, Math.Clamp(2 * before, RestMin.Ticks, RestMax.Ticks)) == 0)
+        if (Interlocked.Exchange(ref _failures, before + 1) == 0)
             ClientLog.Rests(_log, Address, reason);
     }
 

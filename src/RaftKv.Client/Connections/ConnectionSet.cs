@@ -46,7 +46,7 @@ internal sealed class ConnectionSet(
         if (failures % Count != 0)
             return TimeSpan.Zero;
         double jitter = 0.5 + ((Scheduler.Of(time).NextRandom() & 1023) / 1024.0);
-        return TimeSpan.FromMilliseconds(Math.Min(1000, 5 << Math.Min(failures / Count, 8)) * jitter);
+        return Backoff.Delay(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1), failures / Count) * jitter;
     }
 
     public void Dispose()

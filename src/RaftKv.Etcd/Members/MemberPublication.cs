@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Users;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Etcd.Members;
 
@@ -66,7 +67,7 @@ internal sealed class MemberPublication(
     // Retries a step, because a new cluster accepts records only shortly after its first election. Returns false if the member has stopped.
     private async Task<bool> RepeatAsync(Func<CancellationToken, Task> step, CancellationToken stoppingToken)
     {
-        for (TimeSpan pause = PauseMin; !stoppingToken.IsCancellationRequested; pause = pause < PauseMax ? 2 * pause : PauseMax)
+        for (Backoff backoff = new(PauseMin, PauseMax); !stoppingToken.IsCancellationRequested;)
         {
             try
             {
@@ -75,7 +76,7 @@ internal sealed class MemberPublication(
             }
             catch (RaftKvException e) when (e.Error is not (RaftKvError.Stopped or RaftKvError.Faulted or RaftKvError.Removed))
             {
-                await Task.Delay(pause, time, stoppingToken).ConfigureAwait(false);
+                await Task.Delay(backoff.Next(), time, stoppingToken).ConfigureAwait(false);
             }
             catch (Exception e) when (e is RaftKvException or ObjectDisposedException)
             {

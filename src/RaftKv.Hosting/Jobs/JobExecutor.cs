@@ -66,7 +66,7 @@ internal sealed class JobExecutor(
 
     private JobState Fail(JobState started, DateTimeOffset due, Exception failure)
     {
-        TimeSpan backoff = TimeSpan.FromSeconds(Math.Min(Math.Pow(2, started.Failures), BackoffMax.TotalSeconds));
+        TimeSpan backoff = Node.Threads.Backoff.Delay(TimeSpan.FromSeconds(1), BackoffMax, started.Failures + 1L);
         DateTimeOffset now = clock.GetUtcNow();
         Backoff = Task.Delay(backoff, clock, CancellationToken.None);
         JobLog.Failed(logger, job.Name, due, backoff, failure);

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Threads;
 using RaftKv.Watch;
 
 namespace RaftKv.Orleans.Providers;
@@ -16,6 +17,8 @@ namespace RaftKv.Orleans.Providers;
 /// </remarks>
 internal sealed partial class RollCall(ProviderStore provider, MembershipKeys keys, ClusterMembershipOptions options)
 {
+    private const int PollsBeforeWarning = 6;
+
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
 
@@ -93,15 +96,15 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
             return revision;
         long calledAt = (await _store.PutAsync(keys.RollCall, "", cancellationToken: cancellationToken).ConfigureAwait(false)).Revision;
         long start = _time.GetTimestamp();
-        for (TimeSpan pause = PauseMin; _time.GetElapsedTime(start) < _timeout;)
+        for (int polls = 1; _time.GetElapsedTime(start) < _timeout; polls++)
         {
-            await Task.Delay(pause, _time, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Backoff.Delay(PauseMin, PauseMax, polls), _time, cancellationToken).ConfigureAwait(false);
             StoredTable table = await ReadAsync(cancellationToken).ConfigureAwait(false);
             if (table.HasAnswer(calledAt))
                 return 0;
             if (!AwaitsSilo(table))
                 break;
-            if (pause < PauseMax && (pause *= 2) >= PauseMax)
+            if (polls == PollsBeforeWarning)
                 LogWaiting(provider.Logger, _timeout);
         }
         return calledAt;

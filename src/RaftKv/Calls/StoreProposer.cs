@@ -4,6 +4,7 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Transactions;
 
 namespace RaftKv.Calls;
@@ -251,8 +252,9 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     {
         bool isOnce = stamp.Session != 0;
         bool mayHaveRun = failure.Outcome == WriteOutcome.Unknown;
-        for (TimeSpan pause = _pauseMin; ; pause = pause * 2 < _pauseMax ? pause * 2 : _pauseMax)
+        for (Backoff backoff = new(_pauseMin, _pauseMax); ;)
         {
+            TimeSpan pause = backoff.Next();
             TimeSpan left = requestTimeout - node.Time.GetElapsedTime(start) - pause;
             if (left <= TimeSpan.Zero || !MayTryAgain(failure, isOnce))
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? Unknown(failure.Message, failure) : failure;

@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Threads;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
 using RaftKv.Raft.Messages;
@@ -135,8 +136,8 @@ public sealed class StrangerTests : IAsyncDisposable
     [Fact]
     public void The_backoff_doubles_up_to_a_second_and_differs_between_members()
     {
-        Backoff one = new(1);
-        Backoff two = new(2);
+        Backoff one = Backoff.ForMembers(1);
+        Backoff two = Backoff.ForMembers(2);
         List<double> pauses = [];
         int equal = 0;
         for (int i = 0; i < 20; i++)

@@ -64,7 +64,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         _queue = new PeerQueue(room);
         // Not by the clock of the options: an application's test may never advance it.
         _commitDelay = new CommitDelay(ThreadTime.Instance, SendDelayed);
-        _backoff = new Backoff(options.Seed ^ (ulong)peer.Value);
+        _backoff = Backoff.ForMembers(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
         _demand = new ConnectionDemand(options.IdleTimeout, options.Clock, () => threads.Add(Run));
     }

@@ -17,7 +17,7 @@ internal sealed class SnapshotFetch(
 {
     private const string Frozen = "it sends nothing and does not respond to a new connection";
 
-    private readonly Backoff _backoff = new(options.Seed ^ (ulong)group.Value);
+    private readonly Backoff _backoff = Backoff.ForMembers(options.Seed ^ (ulong)group.Value);
 
     // The part of the snapshot that the sink holds, and its checksum.
     private SnapshotHolding _held;

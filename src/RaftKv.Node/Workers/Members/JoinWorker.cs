@@ -12,7 +12,7 @@ namespace RaftKv.Node.Workers;
 internal sealed class JoinWorker(
     IHostedGroup group, ITransport transport, HostServices host, RaftNodeOptions options, EndPoint own)
 {
-    private readonly Backoff _pause = new((ulong)host.Scheduler.NextRandom());
+    private readonly Backoff _pause = Backoff.ForMembers((ulong)host.Scheduler.NextRandom());
     private readonly MembershipRequest _request = new(group.Id, MembershipChange.Add(options.NodeId, own));
     private NodeId _leader;
     private EndPoint _address = options.JoinThrough!;

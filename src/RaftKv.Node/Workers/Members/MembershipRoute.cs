@@ -14,7 +14,7 @@ internal sealed class MembershipRoute(IHostedGroup group, ITransport transport, 
     {
         using CancellationTokenSource deadline = new(options.RequestTimeout, time);
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, cancellationToken);
-        Backoff pause = new((ulong)Scheduler.Of(time).NextRandom());
+        Backoff pause = Backoff.ForMembers((ulong)Scheduler.Of(time).NextRandom());
         bool mayHaveChanged = false;
         LogIndex before = group.Status.Raft.ConfigurationIndex;
         while (true)

@@ -1,3 +1,5 @@
+using RaftKv.Node.Threads;
+
 namespace RaftKv.Backups;
 
 /// <summary>Repeats a restore's request to its target, with exponential backoff. The calling thread blocks meanwhile.</summary>
@@ -17,7 +19,9 @@ internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? report
     public T Run<T>(Func<T> request, Func<string> describe, CancellationToken cancellationToken)
     {
         long start = threads.Scheduler.GetTimestamp();
-        for (TimeSpan pause = PauseMin; ; pause = 2 * pause < PauseMax ? 2 * pause : PauseMax)
+        // The jitter keeps parallel downloads from retrying together against a service that throttles them.
+        Backoff backoff = new(PauseMin, PauseMax, () => (threads.Scheduler.NextRandom() & 0xFF) / 256.0);
+        while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
             try
@@ -29,8 +33,7 @@ internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? report
             {
                 reporter?.Retry($"{describe()}: {e.Message.TrimEnd('.')}. The request is retried for up to {TimeMax.TotalMinutes} minutes.");
             }
-            // The jitter keeps parallel downloads from retrying together against a service that throttles them.
-            threads.Rest(pause * (0.5 + ((threads.Scheduler.NextRandom() & 0xFF) / 512.0)), cancellationToken);
+            threads.Rest(backoff.Next(), cancellationToken);
         }
     }
 
