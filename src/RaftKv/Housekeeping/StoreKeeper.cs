@@ -71,10 +71,10 @@ internal sealed class StoreKeeper : IDisposable
             TimeSpan now = _time.GetElapsedTime(_start);
             _samples?.Take(now, _machine.Signal.Revision);
             RaftNodeStatus status = _node.Status;
-            if (status is not { StopReason: null, IsRebuilding: false, Raft.Role: Role.Leader })
+            if (status.LeadingTerm is not { } term)
                 return;
-            if (status.IsStateDisputed || status.Raft.Term != _term)
-                (_term, _soundSince) = (status.Raft.Term, now);
+            if (status.IsStateDisputed || term != _term)
+                (_term, _soundSince) = (term, now);
             due = _isBusy ? null : (StoreCommand?)DueAlarm(status, now) ?? (StoreCommand?)DueCompaction(now) ?? DueRecord(status);
             _isBusy |= due is not null;
         }

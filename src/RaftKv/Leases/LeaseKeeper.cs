@@ -168,7 +168,7 @@ internal sealed class LeaseKeeper
         }
     }
 
-    private Term? LeadsIn() => _node.Status is { StopReason: null, IsRebuilding: false, Raft: { Role: Role.Leader } raft } ? raft.Term : null;
+    private Term? LeadsIn() => _node.Status.LeadingTerm;
 
     private bool IsTermNew()
     {

@@ -159,8 +159,7 @@ internal sealed class BackupKeeper : IDisposable
     }
 
     private static bool Leads(RaftNodeStatus status) =>
-        status is { StopReason: null, IsRebuilding: false, Raft.Role: Role.Leader, Raft.Configuration.Identity: not 0 }
-        && status.ActiveFormat.Machine >= MachineFormat.Second;
+        status is { LeadingTerm: not null, Raft.Configuration.Identity: not 0, ActiveFormat.Machine: >= MachineFormat.Second };
 
     private static void Cancel(IEnumerable<BackupJob> jobs)
     {
