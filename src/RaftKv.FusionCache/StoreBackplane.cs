@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
 using RaftKv.Watch;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
@@ -106,7 +107,7 @@ internal sealed partial class StoreBackplane(
             catch (Exception failure)
             {
                 // An embedded store closes before the services are disposed.
-                if (_stopping.IsCancellationRequested || (store is KeyValueStore && failure is ObjectDisposedException))
+                if (_stopping.IsCancellationRequested || (StoreEnvironment.IsEmbedded(store) && failure is ObjectDisposedException))
                     return;
                 if (failure.Message != logged)
                     LogInterrupted(logger, cache.CacheName, logged = failure.Message);

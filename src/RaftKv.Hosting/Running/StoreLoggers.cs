@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftKv.Coordination;
 
 namespace RaftKv.Hosting.Running;
 
@@ -12,5 +13,6 @@ internal static class StoreLoggers
     public static void Add(IKeyValueStore store, ILogger logger) => All.AddOrUpdate(store, logger);
 
     /// <summary>Returns the store's logger. A client gets a null logger, because it logs unreachable servers itself.</summary>
-    public static ILogger Of(IKeyValueStore store) => All.TryGetValue(store, out ILogger? logger) ? logger : NullLogger.Instance;
+    public static ILogger Of(IKeyValueStore store) =>
+        All.TryGetValue(StoreEnvironment.Innermost(store), out ILogger? logger) ? logger : NullLogger.Instance;
 }

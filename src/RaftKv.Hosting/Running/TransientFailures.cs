@@ -1,3 +1,5 @@
+using RaftKv.Coordination;
+
 namespace RaftKv.Hosting.Running;
 
 /// <summary>Distinguishes transient failures, which a hosted service retries, from permanent ones.</summary>
@@ -8,5 +10,5 @@ internal static class TransientFailures
     /// </summary>
     public static bool IsPassing(IKeyValueStore store, Exception failed) => failed is CompactedException
         || (failed is RaftKvException { Error: var error }
-            && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && store is not KeyValueStore)));
+            && (TransientErrors.Contains(error) || (error == RaftKvError.Stopped && !StoreEnvironment.IsEmbedded(store))));
 }

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Runtime;
+using RaftKv.Coordination;
 using RaftKv.Hosting;
 using RaftKv.Hosting.HttpPort;
 using RaftKv.Hosting.Running;
@@ -58,7 +59,7 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
             }
             catch (Exception failure) when (TransientFailures.IsPassing(Store, failure))
             {
-                string reason = (Store as KeyValueStore)?.Status.NotReadyReason ?? failure.Message;
+                string reason = StoreEnvironment.MemberOf(Store)?.Status.NotReadyReason ?? failure.Message;
                 if (TimeProvider.System.GetElapsedTime(start) >= timeout)
                 {
                     throw new OrleansException(

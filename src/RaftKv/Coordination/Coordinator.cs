@@ -8,11 +8,12 @@ internal sealed class Coordinator
     private static readonly ConditionalWeakTable<IKeyValueStore, Coordinator> All = [];
 
     private readonly LeasePool _leases;
+    private readonly KeyValueStore? _member;
 
     public Coordinator(IKeyValueStore store, TimeProvider time)
     {
         LeasePool leases = new(store, time, StoreEnvironment.GivenLeaseTimeOf(store));
-        _leases = leases;
+        (_leases, _member) = (leases, StoreEnvironment.MemberOf(store));
         LocalWaiters localWaiters = new();
         Admission admission = new(store);
         RestoredLeases restored = new(store, time);
@@ -49,8 +50,12 @@ internal sealed class Coordinator
     {
         ArgumentNullException.ThrowIfNull(store);
         Coordinator coordinator = All.GetValue(store, static added => new Coordinator(added, StoreEnvironment.TimeOf(added)));
-        if (store is KeyValueStore { HeldLeases: null } member)
-            member.HeldLeases = coordinator._leases.ListHeld;
+        if (coordinator._member is { HeldLeases: null } member)
+            member.HeldLeases = HeldLeasesOf(member);
         return coordinator;
     }
+
+    // A member has one coordinator for itself, and one for each of its decorators.
+    private static Func<int, long[]> HeldLeasesOf(KeyValueStore member) => countMax =>
+        [.. All.Where(pair => pair.Value._member == member).SelectMany(pair => pair.Value._leases.ListHeld(countMax)).Take(countMax)];
 }

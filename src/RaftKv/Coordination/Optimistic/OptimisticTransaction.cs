@@ -220,7 +220,7 @@ public sealed class OptimisticTransaction
     private async ValueTask<RangeResult> ReadAtAsync(KeyRange keys, bool keysOnly, Task<long> revision)
     {
         // A client's next request may reach a member that has not applied the revision yet.
-        RangeOptions then = new() { Revision = await revision.InPlace(), Serializable = _store is KeyValueStore, KeysOnly = keysOnly };
+        RangeOptions then = new() { Revision = await revision.InPlace(), Serializable = StoreEnvironment.IsEmbedded(_store), KeysOnly = keysOnly };
         try
         {
             return await _store.RangeAsync(keys, then, _cancellationToken).InPlace();

@@ -3,16 +3,40 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Coordination;
 
-/// <summary>A store's clocks and random numbers. A simulation replaces them with virtual ones.</summary>
+/// <summary>
+/// What lies behind an <see cref="IKeyValueStore"/> and its decorators: clocks, random numbers and the embedded member. A simulation replaces the
+/// clocks and numbers with virtual ones.
+/// </summary>
 internal static class StoreEnvironment
 {
+    // Bounded, because a decorator might return itself.
+    private const int DecoratorsMax = 100;
+
+    /// <summary>Returns the store behind all decorators. Requests must not be sent to it, because they would bypass the decorators.</summary>
+    public static IKeyValueStore Innermost(IKeyValueStore store)
+    {
+        for (int depth = 0; store is IKeyValueStoreDecorator { InnerStore: { } inner }; depth++)
+        {
+            store = depth < DecoratorsMax
+                ? inner
+                : throw new InvalidOperationException($"{store.GetType()}.InnerStore leads back to a decorator. Return the store that it wraps.");
+        }
+        return store;
+    }
+
+    /// <summary>The member in this process that serves the store's requests, or null if the store is remote.</summary>
+    public static KeyValueStore? MemberOf(IKeyValueStore store) => Innermost(store) as KeyValueStore;
+
+    /// <summary>Whether a member in this process serves the store's requests.</summary>
+    public static bool IsEmbedded(IKeyValueStore store) => MemberOf(store) is not null;
+
     /// <summary>The clock that times holds. It continues while the machine is suspended.</summary>
     public static TimeProvider TimeOf(IKeyValueStore store) =>
-        store is KeyValueStore member ? member.Time : (store as IRemoteStore)?.Time ?? ContinuousClock.Instance;
+        MemberOf(store)?.Time ?? (Innermost(store) as IRemoteStore)?.Time ?? ContinuousClock.Instance;
 
     /// <summary>The application's clock by which the store expires leases, if one was configured.</summary>
-    public static TimeProvider? GivenLeaseTimeOf(IKeyValueStore store) => (store as KeyValueStore)?.GivenLeaseTime;
+    public static TimeProvider? GivenLeaseTimeOf(IKeyValueStore store) => MemberOf(store)?.GivenLeaseTime;
 
     /// <summary>Generates a random number for use as a unique ID.</summary>
-    public static long Draw(IKeyValueStore store) => (store as KeyValueStore)?.DrawNumber() ?? Scheduler.Of(TimeOf(store)).NextRandom();
+    public static long Draw(IKeyValueStore store) => MemberOf(store)?.DrawNumber() ?? Scheduler.Of(TimeOf(store)).NextRandom();
 }

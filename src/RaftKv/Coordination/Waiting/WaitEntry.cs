@@ -112,6 +112,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     // which the lease's next user finds out.
     private async ValueTask<bool> LeaveUnaskedAsync(Transaction leave)
     {
+        // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.
         if (store is not KeyValueStore member)
             return await TryLeaveAsync(leave).InPlace();
         try

@@ -42,7 +42,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
     public async ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, CancellationToken cancellationToken)
     {
-        if (store is KeyValueStore || found.Items.Any(static pair => pair.Lease != 0)
+        if (StoreEnvironment.IsEmbedded(store) || found.Items.Any(static pair => pair.Lease != 0)
             || !found.Items.Any(pair => IsDirectlyBelow(pair) && ContenderKey.CouldBe(pair)))
         {
             return [.. found.Items.Where(IsOfLine)];
