@@ -107,19 +107,19 @@ public sealed class EtcdDirectoryTests
                 .Number(5, 0).Bytes(6, isConditional ? "old"u8 : default).Number(7, 0).Number(9, ends).Number(12, isRecursive ? 1ul : 0)
                 .Number(15, time).ToArray())));
         Request("PUT", "/1/absent", isConditional: true);
-        Assert.Null(members.OldKeys.First);
+        Assert.Null(members.V2Keys.First);
         Request("PUT", "/1/a/b");
         Request("PUT", "/1/lock", ends: 100);
         Request("DELETE", "/1/a/b", isConditional: true);
-        Assert.Equal("/a/b", members.OldKeys.First);
+        Assert.Equal("/a/b", members.V2Keys.First);
         Request("DELETE", "/1/a", isRecursive: true);
-        Assert.Equal("/lock", members.OldKeys.First);
+        Assert.Equal("/lock", members.V2Keys.First);
         Request("SYNC", "", time: 99);
-        Assert.Equal("/lock", members.OldKeys.First);
+        Assert.Equal("/lock", members.V2Keys.First);
         Request("SYNC", "", time: 100);
-        Assert.Null(members.OldKeys.First);
+        Assert.Null(members.V2Keys.First);
         Request("POST", "/1");
-        Assert.Equal("/1", members.OldKeys.First);
+        Assert.Equal("/1", members.V2Keys.First);
     }
 
     [Theory]
