@@ -75,7 +75,7 @@ internal static class IdentityResolver
         bool wasAnswered = false;
         foreach (string url in settings.Cluster.All.Where(member => member != settings.Cluster.Self).SelectMany(member => member.PeerUrls))
         {
-            using CancellationTokenSource patience = new(Patience);
+            using CancellationTokenSource patience = new(Patience, TimeProvider.System);
             try
             {
                 // Try each URL. The cluster records only the first one that "member add" listed.

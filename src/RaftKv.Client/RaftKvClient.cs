@@ -302,8 +302,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             RangeResult present = await RangeAsync(key, CountOnly, cancellationToken).ConfigureAwait(false);
             return new FutureRevisionException(revision, present.Revision);
         }
-        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        enough.CancelAfter(CompactedWait);
+        using CancellationTokenSource timeout = new(CompactedWait, _connections.Time);
+        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         // The compacted revision itself can still be read, but not compacted again.
         WatchOptions since = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
         try

@@ -71,13 +71,13 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
                 HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
                 do
-                    await Task.Delay(TurnMin, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                    await Task.Delay(TurnMin, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 while (persists() && !stoppingToken.IsCancellationRequested);
             }
             catch (Exception failed) when (TransientFailures.IsPassing(Store, failed))
             {
                 HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
-                await Task.Delay(TurnMin, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(TurnMin, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -87,7 +87,7 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
         try
         {
             await LeadAsync(turn, turn.Lost).ConfigureAwait(false);
-            await Task.Delay(TurnMin, turn.Lost).ConfigureAwait(false);
+            await Task.Delay(TurnMin, TimeProvider.System, turn.Lost).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (turn.Lost.IsCancellationRequested)
         {

@@ -136,7 +136,7 @@ public sealed class MemoryCluster : IAsyncDisposable
         {
             if (TimeProvider.System.GetElapsedTime(start) > TimeSpan.FromMinutes(1))
                 throw new TimeoutException("There was no leader for one minute. A quorum of the members must be running and connected.");
-            await Task.Delay(Tick / 4, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Tick / 4, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -108,7 +108,7 @@ public sealed class FaultTests(ITestOutputHelper output) : IAsyncDisposable
             };
             if (random.Chance(0.5))
                 proxy.Break();
-            await Task.Delay(TimeSpan.FromMilliseconds(random.Next(300)));
+            await Task.Delay(TimeSpan.FromMilliseconds(random.Next(300)), TimeProvider.System);
         }
         foreach (FaultProxy proxy in proxies)
             proxy.Faults = ProxyFaults.None;

@@ -187,7 +187,7 @@ public sealed class BrowserTests
         /// <summary>Gives the charts of a picture something to show.</summary>
         public async Task OrderForAsync(TimeSpan time)
         {
-            using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(250));
+            using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(250), TimeProvider.System);
             for (long tick = 0; tick < time / pace.Period && await pace.WaitForNextTickAsync(); tick++)
                 await OrderAsync(2 + (int)(tick / 20 % 3));
         }

@@ -71,7 +71,7 @@ internal sealed class ShopCustomers : IAsyncDisposable
     private async Task OrderAsync(string customer)
     {
         // The shop has 10,000 of each item, which must last for the whole story on a slow machine.
-        using PeriodicTimer pause = new(TimeSpan.FromMilliseconds(500));
+        using PeriodicTimer pause = new(TimeSpan.FromMilliseconds(500), TimeProvider.System);
         for (int order = 0, tries = 0; await pause.WaitForNextTickAsync(CancellationToken.None) && !_leaving.IsCancellationRequested; tries++)
         {
             if (_fleet.Running.Where(static replica => replica.IsServing).ToArray() is not { Length: > 0 } serving)

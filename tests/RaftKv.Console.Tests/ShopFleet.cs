@@ -106,7 +106,7 @@ internal sealed class ShopFleet : IDisposable
     // Asked as often as other conditions are, twenty replicas would do little else than answer.
     private static async Task UntilAsync(Func<Task<bool>> condition, string what)
     {
-        using PeriodicTimer pause = new(TimeSpan.FromMilliseconds(250));
+        using PeriodicTimer pause = new(TimeSpan.FromMilliseconds(250), TimeProvider.System);
         await Until.True(async () => await pause.WaitForNextTickAsync() && await condition(), what);
     }
 

@@ -130,7 +130,7 @@ public sealed class BackupTests : IAsyncDisposable
 
     private static async Task LoadAsync(Seat[] seats, CancellationToken stop)
     {
-        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(20));
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
         for (int put = 0; !stop.IsCancellationRequested && await pace.WaitForNextTickAsync(CancellationToken.None); put++)
         {
             try

@@ -74,12 +74,12 @@ public sealed class FaultTests(ITestOutputHelper output)
         long start = TimeProvider.System.GetTimestamp();
         while (TimeProvider.System.GetElapsedTime(start) < duration)
         {
-            await Task.Delay(Calm);
+            await Task.Delay(Calm, TimeProvider.System);
             if (await cluster.LeaderAsync() is not { } leader)
                 continue;
             await leader.KillAsync();
             kills++;
-            await Task.Delay(Calm / 2);
+            await Task.Delay(Calm / 2, TimeProvider.System);
             await leader.RestartAsync();
         }
         return kills;

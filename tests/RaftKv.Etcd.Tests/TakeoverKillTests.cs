@@ -83,7 +83,7 @@ public sealed class TakeoverKillTests
             {
             }
         });
-        using PeriodicTimer look = new(TimeSpan.FromMilliseconds(1));
+        using PeriodicTimer look = new(TimeSpan.FromMilliseconds(1), TimeProvider.System);
         while (Written(data) < bytes && !serving.IsCompleted)
             await look.WaitForNextTickAsync();
         process.Kill();

@@ -72,7 +72,7 @@ public sealed class GenericLeaderServiceTests
         protected override Task LeadAsync(Leadership leadership, CancellationToken stoppingToken)
         {
             terms.Enqueue(leadership);
-            return Task.Delay(Timeout.Infinite, stoppingToken);
+            return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, stoppingToken);
         }
     }
 }

@@ -155,7 +155,7 @@ public sealed class HttpPortTests
             Map = application => application.MapGet("/open", (HttpContext context) =>
             {
                 arrived.SetResult();
-                return Task.Delay(Timeout.Infinite, context.RequestAborted);
+                return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);
             }),
         };
         await cluster.StartFoundersAsync(1);
@@ -195,7 +195,7 @@ public sealed class HttpPortTests
             Map = application => application.MapGet("/open", (HttpContext context) =>
             {
                 arrived.SetResult();
-                return Task.Delay(Timeout.Infinite, context.RequestAborted);
+                return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);
             }),
         };
         await cluster.StartFoundersAsync(3);
@@ -355,7 +355,7 @@ public sealed class HttpPortTests
         protected override async Task LeadAsync(Leadership leadership, CancellationToken stoppingToken)
         {
             leads.TrySetResult();
-            await Task.Delay(Timeout.Infinite, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Store.PutAsync("progress", "saved", cancellationToken: CancellationToken.None);
         }
     }

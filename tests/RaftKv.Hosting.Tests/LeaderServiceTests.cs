@@ -155,7 +155,7 @@ public sealed class LeaderServiceTests
         protected override async Task LeadAsync(Leadership leadership, CancellationToken stoppingToken)
         {
             tokens.Enqueue(leadership.FencingToken);
-            using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+            using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
             while (await timer.WaitForNextTickAsync(stoppingToken))
                 await leadership.TransactAsync(Transaction.Always(Operation.Put("invoices/last", "")), stoppingToken);
         }
@@ -170,7 +170,7 @@ public sealed class LeaderServiceTests
             string done = (await Store.GetAsync("done", cancellationToken: stoppingToken))?.ValueText + "x";
             await leadership.TransactAsync(Transaction.Always(Operation.Put("done", done)), stoppingToken);
             tokens.Enqueue(leadership.FencingToken);
-            await Task.Delay(Timeout.Infinite, stoppingToken);
+            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, stoppingToken);
         }
     }
 }

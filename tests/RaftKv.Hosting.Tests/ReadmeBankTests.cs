@@ -127,7 +127,7 @@ public sealed class ReadmeBankTests : IDisposable
 
     private async Task PayAsync(int replica, CancellationToken closing)
     {
-        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(100));
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(100), TimeProvider.System);
         while (await pace.WaitForNextTickAsync(CancellationToken.None) && !closing.IsCancellationRequested)
         {
             // So that few transfers are left in doubt, and one that counts twice shows.

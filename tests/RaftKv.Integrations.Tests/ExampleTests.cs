@@ -134,7 +134,7 @@ public sealed class ExampleTests : IDisposable
     // Polls slowly, so that the requests leave CPU time for three silos.
     private static async Task PollAsync(Func<Task<bool>> condition, string what)
     {
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(200));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(200), TimeProvider.System);
         await Until.True(async () => await condition() || !await timer.WaitForNextTickAsync(), what);
     }
 

@@ -79,7 +79,7 @@ internal static class Contender
     private static async Task ActAsync(KeyValueStore store, LockHandle held, CancellationToken cancellationToken)
     {
         Say(Holds);
-        using PeriodicTimer pause = new(ActInterval);
+        using PeriodicTimer pause = new(ActInterval, TimeProvider.System);
         while (held.IsHeld)
         {
             Say(Acts);

@@ -107,7 +107,7 @@ internal sealed class RoundsJob : IAsyncDisposable
     private async Task UntilAsync(Func<bool> condition, string what, ContenderProcess? except = null)
     {
         long start = Now();
-        using PeriodicTimer pause = new(Look);
+        using PeriodicTimer pause = new(Look, TimeProvider.System);
         while (!condition())
         {
             foreach (ContenderProcess? process in _processes)

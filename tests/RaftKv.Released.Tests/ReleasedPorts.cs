@@ -12,7 +12,7 @@ internal static class ReleasedPorts
     {
         string path = Path.Combine(Path.GetTempPath(), "raftkv-released.lock");
         using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
         while (true)
         {
             try

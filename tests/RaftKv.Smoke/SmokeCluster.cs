@@ -99,7 +99,7 @@ internal sealed class SmokeCluster
     private static async Task UntilAsync(Func<bool> condition, string what)
     {
         using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
         while (!condition())
         {
             if (deadline.IsCancellationRequested)

@@ -54,7 +54,7 @@ public sealed class FailoverTests : IAsyncDisposable
             _firewall.Reset((int)victim.Status.NodeId.Value, rejects: random.Chance(0.5));
             Task write = _stores[resets % 3].PutAsync("k", "v", cancellationToken: Token).AsTask();
             // The duration of the fault, which is sometimes longer than the election timeout.
-            await Task.Delay(random.Chance(0.05) ? random.Next(2500) : random.Next(200), Token);
+            await Task.Delay(TimeSpan.FromMilliseconds(random.Next(random.Chance(0.05) ? 2500 : 200)), TimeProvider.System, Token);
             _firewall.Allow();
             await write;
         }

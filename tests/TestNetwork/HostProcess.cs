@@ -58,7 +58,7 @@ internal sealed partial class HostProcess : IDisposable
     {
         bool HasSaid() => _lines.Any(line => line.Contains(text, StringComparison.Ordinal));
         using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
         while (!HasSaid() && !Ended.IsCompleted && !deadline.IsCancellationRequested)
             await timer.WaitForNextTickAsync(CancellationToken.None);
         Assert.True(HasSaid(), $"The process on {_host} did not say '{text}':\n{Log}");

@@ -36,7 +36,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
             withHashes &= findings.Any(finding => finding.Check == Checks.Hash);
             earlier = earlier?.FindLeader() is null ? facts : earlier;
             output.Waiting("checking again, to rule out temporary problems");
-            await Task.Delay(Diagnosis.LagInterval, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Diagnosis.LagInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -54,7 +54,7 @@ internal static class StatusCommand
             if (missing is null || TimeProvider.System.GetElapsedTime(since).TotalSeconds >= seconds)
                 return (members, missing);
             output.Waiting(missing);
-            await Task.Delay(LookInterval, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(LookInterval, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 

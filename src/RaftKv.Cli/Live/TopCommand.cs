@@ -19,7 +19,7 @@ internal static class TopCommand
         Command command = new("top", "monitor the members of a running cluster") { once };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            using PeriodicTimer timer = new(TimeSpan.FromSeconds(1));
+            using PeriodicTimer timer = new(TimeSpan.FromSeconds(1), TimeProvider.System);
             (IReadOnlyList<MemberView> before, long since) = ([], 0);
             bool isLast = parsed.GetValue(once);
             do

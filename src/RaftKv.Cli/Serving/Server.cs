@@ -121,7 +121,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         log.Info("now serving peer/client/metrics", ("local-member-id", store.Status.NodeId));
         foreach (Listener listener in settings.Listeners.Where(listener => listener.Traffic == Listener.Metrics))
             log.Info("serving metrics", ("address", listener.Address));
-        Task ended = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, lifetime.ApplicationStopping), store.Completion);
+        Task ended = Task.WhenAny(Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, lifetime.ApplicationStopping), store.Completion);
         Task serving = app.WaitUntilEtcdApiServesAsync();
         if (await Task.WhenAny(serving, ended).ConfigureAwait(false) == serving && serving.IsCompletedSuccessfully)
         {
@@ -131,7 +131,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         await ended.ConfigureAwait(false);
         bool hasFailed = store.Completion.IsFaulted;
         SystemdNotification.Send("STOPPING=1");
-        using (CancellationTokenSource patience = new(ApiHost.StopPatience))
+        using (CancellationTokenSource patience = new(ApiHost.StopPatience, TimeProvider.System))
             await app.StopAsync(patience.Token).ConfigureAwait(false);
         await store.DisposeAsync().ConfigureAwait(false);
         log.Info("closed etcd server", ("name", settings.Name), ("data-dir", settings.DataDirectory));
@@ -142,7 +142,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
     private async Task TellOnceReadyAsync(KeyValueStore store, Task ended)
     {
         while (!store.Status.IsReady && !ended.IsCompleted)
-            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20)), ended).ConfigureAwait(false);
+            await Task.WhenAny(Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System), ended).ConfigureAwait(false);
         if (!ended.IsCompleted)
             TellReady(store);
     }

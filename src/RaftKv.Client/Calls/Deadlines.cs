@@ -15,7 +15,9 @@ internal sealed class Deadlines(TimeProvider clock)
     {
         if (!_spare.TryDequeue(out CancellationTokenSource? source))
             source = new CancellationTokenSource(Timeout.InfiniteTimeSpan, clock);
+#pragma warning disable RS0030 // The source has a TimeProvider.
         source.CancelAfter(time);
+#pragma warning restore RS0030
         return new Deadline(this, source, cancellationToken.UnsafeRegister(static own => ((CancellationTokenSource)own!).Cancel(), source));
     }
 

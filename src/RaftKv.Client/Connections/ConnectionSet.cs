@@ -39,6 +39,9 @@ internal sealed class ConnectionSet(
         return unreached ?? _all[turn % _all.Length];
     }
 
+    /// <summary>The client's clock.</summary>
+    public TimeProvider Time => time;
+
     /// <summary>Returns the delay before a retry. It is zero until all endpoints have failed, and then grows exponentially, with jitter.</summary>
     /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
     public TimeSpan PauseAfter(int failures)

@@ -20,7 +20,7 @@ internal static class Dialer
                 cancellationToken.ThrowIfCancellationRequested();
                 if (next < addresses.Length)
                     begun.Add(ConnectAsync(new IPEndPoint(addresses[next++], port), ending.Token));
-                Task due = Task.Delay(next < addresses.Length ? AttemptDelay : Timeout.InfiniteTimeSpan, ending.Token);
+                Task due = Task.Delay(next < addresses.Length ? AttemptDelay : Timeout.InfiniteTimeSpan, TimeProvider.System, ending.Token);
                 if (await Task.WhenAny([.. begun, due]).ConfigureAwait(false) is not Task<Socket> ended || !begun.Remove(ended))
                     continue;
                 if (ended.Exception is null || (begun.Count == 0 && next == addresses.Length))

@@ -33,7 +33,7 @@ internal sealed class RemoteWatchHub(
         long next = await from.WaitAsync(cancellationToken).ConfigureAwait(false);
         // Servers reject an empty range. Nothing can change in it, so just wait.
         if (Interval.IsEmpty(range))
-            await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         RemoteWatch watch = new(range, options, next, bufferBytes);
         Join(watch);
         metrics.Watching(1);

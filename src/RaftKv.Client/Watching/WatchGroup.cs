@@ -116,7 +116,7 @@ internal sealed class WatchGroup(
             }
             failures++;
             TimeSpan pause = connections.PauseAfter(failures);
-            await Task.Delay(pause, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
+            await Task.Delay(pause, connections.Time, stopping).ContinueWith(static _ => { }, TaskScheduler.Default).ConfigureAwait(false);
         }
     }
 

@@ -113,13 +113,10 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
 
     private async Task RunAsync(HttpContext http, string method, Func<HttpContext, GatewayContext, Task> serve)
     {
-        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        DateTime deadline = DateTime.MaxValue;
-        if (GatewayContext.Timeout(http.Request.Headers) is { } timeout)
-        {
-            deadline = (time.GetUtcNow() + timeout).UtcDateTime;
-            ended.CancelAfter(timeout);
-        }
+        TimeSpan? timeout = GatewayContext.Timeout(http.Request.Headers);
+        DateTime deadline = (time.GetUtcNow() + timeout)?.UtcDateTime ?? DateTime.MaxValue;
+        using CancellationTokenSource expired = new(timeout ?? Timeout.InfiniteTimeSpan, time);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, expired.Token);
         http.Response.ContentType = "application/json";
         http.Response.Headers["Grpc-Metadata-Content-Type"] = "application/grpc";
         http.Features.Get<IHttpResponseBodyFeature>()?.DisableBuffering();

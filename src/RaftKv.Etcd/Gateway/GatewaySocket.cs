@@ -44,7 +44,8 @@ internal static class GatewaySocket
         finally
         {
             await requests.Reader.CompleteAsync().ConfigureAwait(false);
-            ended.CancelAfter(ClosingPatience);
+            using CancellationTokenSource patience = new(ClosingPatience, TimeProvider.System);
+            using CancellationTokenRegistration closing = patience.Token.Register(ended.Cancel);
             await receiving.ConfigureAwait(false);
         }
     }

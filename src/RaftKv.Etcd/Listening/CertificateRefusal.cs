@@ -36,7 +36,7 @@ internal sealed class CertificateRefusal
 
     private static async Task RefuseAsync(IDuplexPipe client, string reason)
     {
-        using CancellationTokenSource patience = new(Patience);
+        using CancellationTokenSource patience = new(Patience, TimeProvider.System);
         try
         {
             bool isTold = false;

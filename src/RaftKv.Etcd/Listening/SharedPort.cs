@@ -66,7 +66,7 @@ internal sealed class SharedPort(EndPoint address, ConnectionLimit limit)
     {
         try
         {
-            using CancellationTokenSource patience = new(Patience);
+            using CancellationTokenSource patience = new(Patience, TimeProvider.System);
             PortProtocol spoken = await ReadProtocolAsync(connection.Transport.Input, patience.Token).ConfigureAwait(false);
             limit.Heard(connection);
             // If the port does not serve the client's protocol, another protocol's handler rejects the client.

@@ -61,14 +61,14 @@ internal sealed class WatchService(
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
             await stream.HandleAsync(requests.Current, cancellationToken).ConfigureAwait(false);
         // A client that closes its request stream still receives events.
-        await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+        await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(false);
     }
 
     // Sends periodic progress to RaftKv's client. It resumes an idle watch from the last reported revision, which could otherwise be compacted by
     // then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
     private async Task ReportAllAsync(WatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval);
+        using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
         for (long told = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
         {
             long revision = store.Status.Revision;
@@ -80,7 +80,7 @@ internal sealed class WatchService(
 
     private async Task ReportAsync(WatchStream stream, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(options.Value.WatchProgressInterval);
+        using PeriodicTimer timer = new(options.Value.WatchProgressInterval, TimeProvider.System);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
             await stream.ReportEachAsync(cancellationToken).ConfigureAwait(false);
     }

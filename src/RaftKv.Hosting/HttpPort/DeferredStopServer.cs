@@ -62,7 +62,7 @@ internal sealed class DeferredStopServer : IServer
             await _kestrel.StopAsync(cancellationToken).ConfigureAwait(false);
             return;
         }
-        _deadline ??= new CancellationTokenSource(_shutdownTimeout);
+        _deadline ??= new CancellationTokenSource(_shutdownTimeout, TimeProvider.System);
         await _endpoint.HandOverAsync(_shutdownTimeout).WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Task drained = _endpoint.DrainAsync();
         await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -70,7 +70,7 @@ internal sealed class DeferredStopServer : IServer
             return;
         // The host's timeout has passed. The members stay connected, because the remaining services still have to release their locks.
         _endpoint.AbortRequests();
-        await drained.WaitAsync(AbortTime, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await drained.WaitAsync(AbortTime, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // The service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.

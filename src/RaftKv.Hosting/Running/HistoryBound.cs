@@ -30,7 +30,7 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
             catch (RaftKvException)
             {
                 // Retry without logging. The store itself reports why it is unavailable, and warns if its history stays unbounded.
-                await Task.Delay(Pause, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(Pause, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }

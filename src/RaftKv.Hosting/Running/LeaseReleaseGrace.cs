@@ -10,6 +10,6 @@ internal static class LeaseReleaseGrace
     public static async Task WaitAsync(BackgroundService stopped)
     {
         if (stopped.ExecuteTask is { IsCompleted: false } running)
-            await running.WaitAsync(TimeMax, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await running.WaitAsync(TimeMax, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 }

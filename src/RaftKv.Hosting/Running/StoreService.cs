@@ -74,7 +74,7 @@ internal sealed class StoreService(
             // Let startup finish first, because a canceled startup throws from Main. The wait is bounded, because startup may itself be waiting for
             // the store.
             using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStarted, stoppingToken))
-                await Task.Delay(StartTimeMax, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(StartTimeMax, TimeProvider.System, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (failure is not RaftKvException || !_opening!.IsFaulted)
                 throw;
             // Stop without throwing. The reason is already logged, and the host would log it twice more with a stack trace.

@@ -38,7 +38,7 @@ internal sealed class SettingsFeed(
         // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
         using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(started, stoppingToken))
-            await Task.Delay(StartTimeMax, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(StartTimeMax, TimeProvider.System, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         while (true)
         {
             try
@@ -57,7 +57,7 @@ internal sealed class SettingsFeed(
             catch (RaftKvException failure)
             {
                 HostingLog.SettingsUnread(logger, failure.Message);
-                await Task.Delay(Pause, stoppingToken).ConfigureAwait(false);
+                await Task.Delay(Pause, TimeProvider.System, stoppingToken).ConfigureAwait(false);
             }
         }
     }

@@ -69,7 +69,7 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
                 if (reason != logged)
                     LogWaiting(Logger, logged = reason);
             }
-            await Task.Delay(Pause, cancellationToken).ConfigureAwait(false);
+            await Task.Delay(Pause, TimeProvider.System, cancellationToken).ConfigureAwait(false);
         }
     }
 

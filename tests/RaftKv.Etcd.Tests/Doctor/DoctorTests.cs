@@ -29,7 +29,7 @@ public abstract partial class DoctorTests
 
         string atRest = await Tool.SucceedAsync(["doctor", .. cluster.Flags]);
         Task<string> examining = Tool.SucceedAsync(["doctor", "-o", "json", .. cluster.Flags]);
-        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(10));
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(10), TimeProvider.System);
         while (!examining.IsCompleted && await pace.WaitForNextTickAsync())
             await Task.WhenAll(Enumerable.Range(0, 4).Select(writer => cluster.TryPutAsync($"k{writer}")));
 
@@ -239,7 +239,7 @@ public abstract partial class DoctorTests
     private static async Task<JsonNode> ExamineUntilAsync(IExaminedCluster cluster, Func<Task>? before, Func<int, JsonNode, bool> isExpected)
     {
         using CancellationTokenSource deadline = new(Until.Patience);
-        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(200));
+        using PeriodicTimer pace = new(TimeSpan.FromMilliseconds(200), TimeProvider.System);
         while (true)
         {
             await (before?.Invoke() ?? Task.CompletedTask);

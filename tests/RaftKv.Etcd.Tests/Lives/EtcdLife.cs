@@ -195,7 +195,7 @@ internal sealed class EtcdLife(int seed) : IAsyncDisposable
     private static async Task UntilAsync(string what, Func<Task<bool>> condition)
     {
         using CancellationTokenSource patience = new(Patience);
-        using PeriodicTimer look = new(TimeSpan.FromMilliseconds(50));
+        using PeriodicTimer look = new(TimeSpan.FromMilliseconds(50), TimeProvider.System);
         while (!await condition())
         {
             Assert.False(patience.IsCancellationRequested, $"Waited in vain until {what}.");

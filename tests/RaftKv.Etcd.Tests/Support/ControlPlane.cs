@@ -55,7 +55,7 @@ internal sealed class ControlPlane : IAsyncDisposable
     public async Task UntilAsync(string line, Func<string, bool> isExpected)
     {
         string output = "";
-        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < Patience; await Task.Delay(Pause))
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < Patience; await Task.Delay(Pause, TimeProvider.System))
         {
             (int _, output) = await Programs.RunAsync(Tool("kubectl"), line.Split(' '));
             if (isExpected(output))

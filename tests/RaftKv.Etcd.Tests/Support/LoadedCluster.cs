@@ -52,7 +52,7 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
                     { SocketErrorCode: System.Net.Sockets.SocketError.ConnectionRefused };
                 if (call.Written is not null && wasSent)
                     Calls.Enqueue(new TimedCall<RegisterCall, string>(call, start, long.MaxValue, null));
-                await Task.Delay(Pause, CancellationToken.None);
+                await Task.Delay(Pause, TimeProvider.System, CancellationToken.None);
             }
         }
     }
@@ -111,7 +111,7 @@ internal sealed class LoadedCluster(TestServer[] members, int round, long first)
             }
             catch (RpcException)
             {
-                await Task.Delay(Pause, CancellationToken.None);
+                await Task.Delay(Pause, TimeProvider.System, CancellationToken.None);
             }
         }
         return next;

@@ -69,7 +69,7 @@ public sealed class JobRunTests
     public async Task A_run_interrupted_by_a_deployment_restarts_with_the_same_due_time_and_a_higher_token(int members)
     {
         await using JobFleet fleet = await CreateAsync(members, "2031-01-02 01:59:59");
-        fleet.Work = static (_, cancel) => Task.Delay(Timeout.InfiniteTimeSpan, cancel);
+        fleet.Work = static (_, cancel) => Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancel);
         await fleet.StartAsync();
         fleet.Clock.SetUtcNow(First);
         await Until.True(() => !fleet.Attempts.IsEmpty, "the run has started");
@@ -90,7 +90,7 @@ public sealed class JobRunTests
     {
         await using JobFleet fleet = await CreateAsync(members: 3, "2031-01-02 01:59:59");
         fleet.Work = static async (_, cancel) =>
-            await Task.Delay(Timeout.InfiniteTimeSpan, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancel).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await fleet.StartAsync();
         fleet.Clock.SetUtcNow(First);
         await Until.True(() => !fleet.Attempts.IsEmpty, "the run has started");

@@ -86,7 +86,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         await using TestHost host = await StartAsync(new() { TimeToLive = TimeSpan.FromHours(1) }, (_, cancel) =>
         {
             started.SetResult();
-            return Task.Delay(Timeout.Infinite, cancel);
+            return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancel);
         });
         await started.Task;
 

@@ -74,7 +74,7 @@ internal sealed class ExampleReplicas : IDisposable
     public async Task StartAsync(params int[] replicas)
     {
         Array.ForEach(replicas, Launch);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(100));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(100), TimeProvider.System);
         foreach (int replica in replicas)
         {
             await Until.True(

@@ -193,7 +193,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
                 catch (HttpRequestException)
                 {
                     // The replica is starting. Polling at once would take the processors from it.
-                    await Task.Delay(TimeSpan.FromMilliseconds(150));
+                    await Task.Delay(TimeSpan.FromMilliseconds(150), TimeProvider.System);
                 }
                 return body is not null;
             },

@@ -72,7 +72,7 @@ public sealed class FailingServiceTests
         IBackupTarget target = Target(service, async (_, token) =>
         {
             Interlocked.Increment(ref requests);
-            await Task.Delay(hangs ? Timeout.Infinite : 0, token);
+            await Task.Delay(hangs ? Timeout.InfiniteTimeSpan : TimeSpan.Zero, TimeProvider.System, token);
             return Error(403, "AccessDenied");
         });
         TimeSpan brief = TimeSpan.FromMilliseconds(50);
@@ -98,7 +98,7 @@ public sealed class FailingServiceTests
         BucketTarget target = (BucketTarget)Target(Service.S3, async (_, token) =>
         {
             time.Advance(TimeSpan.FromSeconds(100));
-            await Task.Delay(Timeout.Infinite, token);
+            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, token);
             return new HttpResponseMessage();
         });
         target.Time = time;

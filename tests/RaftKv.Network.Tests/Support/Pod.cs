@@ -59,7 +59,7 @@ internal sealed record Pod(TestNetwork Network, TestHost Host, HostProcess Proce
     private async Task<HttpResponseMessage?> SendAsync(HttpMethod method, string path)
     {
         // Each request opens a connection. Polling without a pause would take the processors from the pods.
-        await Task.Delay(PollInterval);
+        await Task.Delay(PollInterval, TimeProvider.System);
         using HttpRequestMessage request = new(method, Url(path));
         try
         {

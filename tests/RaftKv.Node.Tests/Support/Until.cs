@@ -25,7 +25,7 @@ internal static class Until
     public static async Task True(Func<Task<bool>> condition, string what)
     {
         using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5), TimeProvider.System);
         while (!await condition())
         {
             // The condition is checked once more after the deadline, because this thread may have been paused until then.

@@ -12,7 +12,7 @@ internal static class Patient
     public static async Task<T> AskAsync<T>(Func<ValueTask<T>> request, bool isMended = false)
     {
         using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer pause = new(TimeSpan.FromMilliseconds(5));
+        using PeriodicTimer pause = new(TimeSpan.FromMilliseconds(5), TimeProvider.System);
         while (true)
         {
             try

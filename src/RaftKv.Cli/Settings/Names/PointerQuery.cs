@@ -58,7 +58,7 @@ internal static class PointerQuery
     private static byte[] OverTcp(IPEndPoint server, byte[] query, int milliseconds)
     {
         using Socket socket = new(server.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { ReceiveTimeout = milliseconds };
-        using (CancellationTokenSource timeout = new(milliseconds))
+        using (CancellationTokenSource timeout = new(TimeSpan.FromMilliseconds(milliseconds), TimeProvider.System))
             socket.ConnectAsync(server, timeout.Token).AsTask().GetAwaiter().GetResult();
         using NetworkStream stream = new(socket);
         stream.Write([0, (byte)query.Length, .. query]);

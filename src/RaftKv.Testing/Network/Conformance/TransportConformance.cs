@@ -400,8 +400,8 @@ public sealed class TransportConformance
 
     private static async Task UntilAsync(Func<bool> condition, string what, Action? again = null)
     {
-        using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5));
+        using CancellationTokenSource deadline = new(Patience, TimeProvider.System);
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5), TimeProvider.System);
         while (!condition())
         {
             again?.Invoke();

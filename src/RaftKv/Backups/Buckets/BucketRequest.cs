@@ -45,7 +45,9 @@ internal sealed class BucketRequest : IDisposable
             // The HTTP client may still read the body after an early response has ended the request.
             if (_isDisposed)
                 return;
+#pragma warning disable RS0030 // The source has a TimeProvider.
             _deadline.CancelAfter(IdleTimeMax);
+#pragma warning restore RS0030
         }
         _job?.Progress();
     }

@@ -88,7 +88,9 @@ internal sealed class TargetAttempt : IDisposable
         lock (_lock)
         {
             _isWaiting = isWaiting;
+#pragma warning disable RS0030 // The source has a TimeProvider.
             _deadline.CancelAfter(isWaiting ? BucketRequest.IdleTimeMax : Timeout.InfiniteTimeSpan);
+#pragma warning restore RS0030
         }
     }
 
@@ -97,7 +99,9 @@ internal sealed class TargetAttempt : IDisposable
         lock (_lock)
         {
             if (_isWaiting)
+#pragma warning disable RS0030 // The source has a TimeProvider.
                 _deadline.CancelAfter(BucketRequest.IdleTimeMax);
+#pragma warning restore RS0030
         }
     }
 }
