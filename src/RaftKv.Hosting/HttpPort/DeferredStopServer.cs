@@ -70,7 +70,7 @@ internal sealed class DeferredStopServer : IServer
             return;
         // The host's timeout has passed. The members stay connected, because the remaining services still have to release their locks.
         _endpoint.AbortRequests();
-        await drained.WaitAsync(AbortTime, TimeProvider.System).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await drained.WaitAsync(AbortTime, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
     // The service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.

@@ -38,7 +38,7 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     /// <summary>Waits briefly until the server is listening, and returns its addresses. A host name is treated as the wildcard address.</summary>
     public async Task<IPEndPoint[]> BoundAsync(CancellationToken token)
     {
-        await _listening.Task.WaitAsync(StartPatience, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _listening.Task.WaitAsync(StartPatience, TimeProvider.System, token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!_listening.Task.IsCompleted)
             throw new IOException("this application is not listening yet; with UseHttpPort, startup must not wait for the other members");
         return _bound;

@@ -17,7 +17,7 @@ internal sealed class Stock : IVersionedState
     {
         ReplicatedObject<Stock> stock = store.OpenObject<Stock, StockJson>(name);
         using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(1));
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20), TimeProvider.System);
         while (await stock.QueryAsync(state => state.Version) == 0)
             await timer.WaitForNextTickAsync(deadline.Token);
         return stock;
