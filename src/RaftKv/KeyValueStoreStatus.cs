@@ -59,4 +59,7 @@ public sealed class KeyValueStoreStatus
 
     /// <summary>The fault that stopped the member, or null while it is running.</summary>
     public Exception? Fault { get; init; }
+
+    /// <summary>The node's status that this snapshot was made from, so that reports with more detail describe the same moment.</summary>
+    internal Node.RaftNodeStatus? NodeStatus { get; init; }
 }

@@ -54,7 +54,7 @@ internal sealed class StoreParts
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
-        MemberInspector inspector = new(node, machine, Reader, options, AddFacts, () => Backups?.Status);
+        MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         Objects = new ObjectHub(HostObjects());
         ObjectOperations = new ObjectOperations(Objects);
@@ -144,6 +144,7 @@ internal sealed class StoreParts
                 Health = status.Health,
                 Conflict = Node.Member?.Conflict,
                 Fault = status.StopReason,
+                NodeStatus = status,
             };
         }
     }
@@ -200,10 +201,6 @@ internal sealed class StoreParts
 
     private void AddFacts(MemberFacts facts)
     {
-        KeyValueStoreStatus status = Status;
-        (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
-        (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
-        (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
         (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
         facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
         if (Node.Member?.GetDiskStatus() is { } disk)

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Diagnostics;
 using RaftKv.Leases;
+using RaftKv.Raft;
 using RaftKv.WebConsole.Answers;
 using LeaseAnswer = RaftKv.WebConsole.Answers.LeaseAnswer;
 
@@ -48,7 +49,8 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
     {
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false, cancellationToken).ConfigureAwait(false));
         return facts.Answers.SelectMany(static member => member.Leases, static (member, lease) => (member, lease)).ToLookup(
-            static held => held.lease, held => new InstanceAnswer(facts.NameOf(held.member.Id), held.member.Host, held.member.Process));
+            static held => held.lease,
+            held => new InstanceAnswer(store.Diagnostics.LabelOf(new NodeId(held.member.Id)), held.member.Host, held.member.Process));
     }
 
     private static LeaseAnswer Describe(LeaseStatus lease, ReadOnlyMemory<byte>[] shown, InstanceAnswer? instance) => new()

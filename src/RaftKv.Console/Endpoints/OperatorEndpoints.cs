@@ -22,17 +22,18 @@ internal sealed class OperatorEndpoints(KeyValueStore store, ConsoleGate gate, T
     private async Task TransferAsync(HttpContext context)
     {
         NodeId member = MemberOf(await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false));
+        string name = store.Diagnostics.LabelOf(member);
         if (store.Status.Health?.Absent.Contains(member) == true)
-            throw new BadHttpRequestException($"Member {member} is unreachable, so it cannot become the leader.", StatusCodes.Status409Conflict);
+            throw new BadHttpRequestException($"Member {name} is unreachable, so it cannot become the leader.", StatusCodes.Status409Conflict);
         await store.Operations.MoveLeaderAsync(member.Value, context.RequestAborted).ConfigureAwait(false);
-        await DoneAsync(context, $"Member {store.Diagnostics.NameOf(member)} leads.").ConfigureAwait(false);
+        await DoneAsync(context, $"Member {name} leads.").ConfigureAwait(false);
     }
 
     private async Task RemoveAsync(HttpContext context)
     {
         OperatorParameters order = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.OperatorParameters).ConfigureAwait(false);
         NodeId member = MemberOf(order);
-        string name = store.Diagnostics.NameOf(member);
+        string name = store.Diagnostics.LabelOf(member);
         MembershipOrder removal = new() { Action = MembershipAction.Remove, Member = member.Value, Force = order.Force };
         try
         {

@@ -40,7 +40,7 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
             Activity = status.Conflict
                 ?? (status.Health is { IsDegraded: true } health ? health.Activity : status.Fault is null ? status.NotReadyReason : null),
             MayWrite = mayWrite,
-            Members = [.. store.Operations.GetStatus().Members.Select(member => Describe(member, status, examination.Facts))],
+            Members = [.. store.Members.List().Select(member => Describe(MemberEntry.Of(member), status, examination.Facts))],
             Alarms = [.. store.Alarms.Current.Select(monitor.Events.Describe)],
             Findings = examination.Findings,
             Backup = examination.Facts.FindBackup(),
@@ -52,7 +52,7 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
     private MemberAnswer Describe(MemberEntry entry, KeyValueStoreStatus status, ClusterFacts facts)
     {
         NodeId id = new(entry.Member);
-        ListedMember member = ListedMember.Of(entry, store.Diagnostics.NameOf(id));
+        ListedMember member = ListedMember.Of(entry, store.Diagnostics.LabelOf(id));
         bool isSelf = id == status.NodeId;
         MemberFacts? own = facts.AnswerOf(member.Id);
         bool isActive = isSelf || (!status.Health?.Absent.Contains(id) ?? own is not null);

@@ -95,5 +95,5 @@ internal sealed class ClusterEvents(KeyValueStore store, TimeProvider time)
         }
     }
 
-    private string Name(NodeId member) => store.Diagnostics.NameOf(member);
+    private string Name(NodeId member) => store.Diagnostics.LabelOf(member);
 }

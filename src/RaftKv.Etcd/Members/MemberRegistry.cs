@@ -31,6 +31,7 @@ internal sealed class MemberRegistry
         _founding.Members.AddRange(_options.Members.Select(Founding));
         if (_founding.Members.All(member => EtcdIds.Node(member.ID) != _self))
             _founding.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
+        store.Diagnostics.ServerNameOf = NameOf;
     }
 
     public ulong ClusterId => Own.Cluster;
@@ -113,6 +114,19 @@ internal sealed class MemberRegistry
             moved.PeerURLs.AddRange(peerUrls);
         },
         cancellationToken);
+
+    private string NameOf(NodeId node)
+    {
+        try
+        {
+            return Known.Members.FirstOrDefault(member => EtcdIds.Node(member.ID) == node)?.Name ?? "";
+        }
+        catch (RaftKvException)
+        {
+            // The store is damaged or being rebuilt. The console must still be able to report that, so it shows the ID alone.
+            return "";
+        }
+    }
 
     private Task ChangeAsync(Action<MemberList> change, CancellationToken cancellationToken) => _record.ChangeAsync(
         bytes =>

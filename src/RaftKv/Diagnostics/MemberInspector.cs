@@ -13,11 +13,12 @@ namespace RaftKv.Diagnostics;
 /// <param name="machine">The member's state machine.</param>
 /// <param name="reader">Reads the store.</param>
 /// <param name="options">The store's options.</param>
+/// <param name="snapshot">Returns the member's status.</param>
 /// <param name="complete">Adds the facts of higher-level components. It must not read files.</param>
 /// <param name="backups">Returns the backup status.</param>
 internal sealed class MemberInspector(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Action<MemberFacts> complete,
-    Func<BackupStatus?> backups)
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, KeyValueStoreOptions options, Func<KeyValueStoreStatus> snapshot,
+    Action<MemberFacts> complete, Func<BackupStatus?> backups)
 {
     /// <summary>The maximum length of each list, so that the facts fit in a datagram.</summary>
     public const int ItemsMax = 256;
@@ -30,7 +31,8 @@ internal sealed class MemberInspector(
     /// <summary>Returns the facts that are available without reading any file.</summary>
     public MemberFacts Glance()
     {
-        RaftNodeStatus status = node.Status;
+        KeyValueStoreStatus store = snapshot();
+        RaftNodeStatus status = store.NodeStatus!;
         MemberFacts facts = new()
         {
             Id = status.NodeId.Value,
@@ -38,11 +40,17 @@ internal sealed class MemberInspector(
             Process = Environment.ProcessId,
             Time = TimeProvider.System.GetUtcNow(),
             Term = status.Raft.Term.Value,
-            Leader = status.StopReason is null ? node.Leader?.Value : null,
+            Leader = status.StopReason is null ? store.Leader?.Value : null,
             LastTerm = status.Raft.Last.Term.Value,
             LastIndex = status.Raft.Last.Index.Value,
             Committed = status.Raft.Commit.Value,
             Applied = status.Applied.Value,
+            Revision = store.Revision,
+            CompactedRevision = store.CompactedRevision,
+            StoreBytes = store.StoreBytes,
+            StoreBytesUsed = store.StoreBytesUsed,
+            HistoryWarning = store.HistoryWarning,
+            Conflict = store.Conflict,
             QuotaBytes = WriteAdmission.QuotaOf(options.StoreBytesMax),
             VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
             MemoryBytes = Environment.WorkingSet,

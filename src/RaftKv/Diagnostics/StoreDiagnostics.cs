@@ -30,6 +30,9 @@ public sealed class StoreDiagnostics
 
     internal FactsExchange Exchange { get; }
 
+    /// <summary>Returns a server's <c>--name</c>, or an empty string if the member has none.</summary>
+    internal Func<NodeId, string> ServerNameOf { get; set; } = static _ => "";
+
     /// <summary>Collects diagnostic data from all members. It works without a leader, and writes nothing.</summary>
     /// <param name="withHashes">Whether each member also hashes its history up to a common revision. This reads the whole store.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
@@ -75,6 +78,9 @@ public sealed class StoreDiagnostics
         ArgumentNullException.ThrowIfNull(current);
         _inspector.Certificates[purpose] = current;
     }
+
+    /// <summary>Returns the member's name, if it has one, and its ID, as <c>raftkv status</c> lists them.</summary>
+    internal string LabelOf(NodeId member) => ServerNameOf(member) is { Length: > 0 } name ? $"{name} ({NameOf(member)})" : NameOf(member);
 
     // Hashes at the newest revision that all members have. Skips members that lag behind another member's compacted revision.
     private async Task AddHashesAsync(List<MemberFacts> answers, CancellationToken cancellationToken)
