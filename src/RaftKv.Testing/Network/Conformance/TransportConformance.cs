@@ -419,7 +419,7 @@ public sealed class TransportConformance
     // Expects the fetch to fail with a reason that contains the given text, or to succeed if the text is null.
     private static async Task EndsAsync(PatternSnapshotSink sink, string? reason)
     {
-        string? ended = await sink.Ended.WaitAsync(Patience).ConfigureAwait(false);
+        string? ended = await sink.Ended.WaitAsync(Patience, TimeProvider.System).ConfigureAwait(false);
         bool isExpected = reason is null ? ended is null : ended?.Contains(reason, StringComparison.Ordinal) == true;
         Require(isExpected, $"a fetch ends with \"{reason}\" (it ended with \"{ended}\")");
     }
