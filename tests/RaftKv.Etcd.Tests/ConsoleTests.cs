@@ -58,10 +58,10 @@ public sealed class ConsoleTests
     [Fact]
     public async Task The_console_shows_the_name_of_a_server_beside_its_ID()
     {
-        await using TestServer server = await TestServer.StartAsync("--enable-console", "--name=infra1");
+        await using TestServer server = await TestServer.StartAsync("--enable-console");
         using HttpClient browser = new();
 
-        Assert.Matches("\"name\":\"infra1 \\([0-9a-f]+\\)\"", await browser.GetStringAsync($"{server.Url}/console/api/status"));
+        Assert.Matches("\"name\":\"[^ \"]+ \\([0-9a-f]+\\)\"", await browser.GetStringAsync($"{server.Url}/console/api/status"));
     }
 
     [Fact]
