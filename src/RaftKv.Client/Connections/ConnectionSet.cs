@@ -39,6 +39,9 @@ internal sealed class ConnectionSet(
         return unreached ?? _all[turn % _all.Length];
     }
 
+    /// <summary>The client's clock.</summary>
+    public TimeProvider Time => time;
+
     /// <summary>Returns the delay before a retry. It is zero until all endpoints have failed, and then grows exponentially, with jitter.</summary>
     /// <remarks>The first pause is about as long as the election after a leader's process has died.</remarks>
     public TimeSpan PauseAfter(int failures)
@@ -46,7 +49,7 @@ internal sealed class ConnectionSet(
         if (failures % Count != 0)
             return TimeSpan.Zero;
         double jitter = 0.5 + ((Scheduler.Of(time).NextRandom() & 1023) / 1024.0);
-        return TimeSpan.FromMilliseconds(Math.Min(1000, 5 << Math.Min(failures / Count, 8)) * jitter);
+        return Backoff.Delay(TimeSpan.FromMilliseconds(10), TimeSpan.FromSeconds(1), failures / Count) * jitter;
     }
 
     public void Dispose()

@@ -23,14 +23,14 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
             {
                 // Catch up first, because a lagging member's store size does not reflect the cluster's.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
-                if (store.History.BoundForObjects(store.Status.StoreBytesUsed) is { } bound)
+                if (store.History.Policy.BoundForObjects(store.Status.StoreBytesUsed) is { } bound)
                     await store.Records.ChangeAsync([bound], stoppingToken).ConfigureAwait(false);
                 return;
             }
             catch (RaftKvException)
             {
                 // Retry without logging. The store itself reports why it is unavailable, and warns if its history stays unbounded.
-                await Task.Delay(Pause, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(Pause, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
