@@ -69,6 +69,9 @@ public sealed class RaftKvClientOptions
     /// <value>Default null, for no logging. <see cref="ClientExtensions.AddRaftKvClient"/> sets the application's factory.</value>
     public ILoggerFactory? LoggerFactory { get; set; }
 
+    /// <summary>The operating system account that runs <c>raftkv</c>. Servers audit all key requests of a client that reports one.</summary>
+    internal string? OperatorAccount { get; set; }
+
     internal RaftKvClientOptions Copy() => (RaftKvClientOptions)MemberwiseClone();
 
     internal IEnumerable<string> Mistakes()

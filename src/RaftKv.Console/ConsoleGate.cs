@@ -7,19 +7,22 @@ using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole;
 
-/// <summary>Authorizes the console's requests, and turns failures into error responses.</summary>
-internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets)
+/// <summary>Authorizes the console's requests, audits them, and turns failures into error responses.</summary>
+internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets, ConsoleAudit audit)
 {
     /// <summary>
     /// The header that scripts must send with a change. It prevents cross-site request forgery, because other sites' pages cannot set it.
     /// </summary>
     public const string Header = "X-RaftKv-Console";
 
-    /// <summary>Wraps the handler of a read.</summary>
-    public RequestDelegate Read(RequestDelegate answer) => context => AnswerAsync(context, answer, isWrite: false);
+    /// <summary>Wraps the handler of a listing or a status. It is audited only if it is denied.</summary>
+    public RequestDelegate Read(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: false, isAudited: false);
 
-    /// <summary>Wraps the handler of a change.</summary>
-    public RequestDelegate Write(RequestDelegate answer) => context => AnswerAsync(context, answer, isWrite: true);
+    /// <summary>Wraps the handler of a read that shows the content of one key or object. It is always audited.</summary>
+    public RequestDelegate Download(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: false, isAudited: true);
+
+    /// <summary>Wraps the handler of a change. It is always audited.</summary>
+    public RequestDelegate Write(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: true, isAudited: true);
 
     /// <summary>Whether the user may make changes.</summary>
     public async Task<bool> MayWriteAsync(HttpContext context)
@@ -56,9 +59,13 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets)
 
     /// <summary>Reads the body of a request.</summary>
     public static async Task<T> ReadBodyAsync<T>(HttpContext context, JsonTypeInfo<T> type)
-        where T : class =>
-        await JsonSerializer.DeserializeAsync(context.Request.Body, type, context.RequestAborted).ConfigureAwait(false)
+        where T : class
+    {
+        T body = await JsonSerializer.DeserializeAsync(context.Request.Body, type, context.RequestAborted).ConfigureAwait(false)
             ?? throw new JsonException("The request has no content.");
+        ConsoleAudit.NoteBody(context, JsonSerializer.SerializeToElement(body, type));
+        return body;
+    }
 
     /// <summary>Sends a JSON response.</summary>
     public static Task SendAsync<T>(HttpContext context, T answer, JsonTypeInfo<T> type, int status = StatusCodes.Status200OK)
@@ -71,40 +78,47 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets)
     public static Task RefuseAsync(HttpContext context, int status, string reason, bool mayHaveHappened = false) =>
         SendAsync(context, new ErrorAnswer { Error = reason, MayHaveHappened = mayHaveHappened }, ConsoleJson.Default.ErrorAnswer, status);
 
-    private async Task AnswerAsync(HttpContext context, RequestDelegate answer, bool isWrite)
+    private async Task ServeAsync(HttpContext context, RequestDelegate answer, bool isWrite, bool isAudited)
     {
         context.Response.Headers.CacheControl = "no-store";
         context.Response.Headers.XContentTypeOptions = "nosniff";
-        if (!IsFromHere(context.Request, isWrite))
-        {
-            await RefuseAsync(
-                context, StatusCodes.Status403Forbidden,
-                $"The console accepts requests only from its own page. Scripts must send the header {Header}, with any value. Behind a proxy, "
-                + "call UseForwardedHeaders so that the application sees the browser's address.").ConfigureAwait(false);
-            return;
-        }
-        if (isWrite && !await MayWriteAsync(context).ConfigureAwait(false))
-        {
-            await RefuseAsync(
-                context, StatusCodes.Status403Forbidden,
-                options.WritePolicy is { } policy
-                    ? $"Only users who satisfy the policy '{policy}' can make changes."
-                    : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.").ConfigureAwait(false);
-            return;
-        }
+        Exception? failure = null;
         try
         {
+            if (await FindRefusalAsync(context, isWrite).ConfigureAwait(false) is { } refusal)
+            {
+                await ConsoleAudit.NoteRefusedBodyAsync(context).ConfigureAwait(false);
+                throw new BadHttpRequestException(refusal, StatusCodes.Status403Forbidden);
+            }
             await answer(context).ConfigureAwait(false);
         }
-        catch (OperationCanceledException) when (context.RequestAborted.IsCancellationRequested)
+        catch (Exception failed)
         {
-            // The client has disconnected.
-        }
-        catch (Exception failed) when (!context.Response.HasStarted && StatusOf(failed) is not 0)
-        {
+            failure = failed;
+            if (failed is OperationCanceledException && context.RequestAborted.IsCancellationRequested)
+                return;
+            if (context.Response.HasStarted || StatusOf(failed) is 0)
+                throw;
             bool mayHaveHappened = isWrite && failed is RaftKvException { Outcome: WriteOutcome.Unknown };
             await RefuseAsync(context, StatusOf(failed), failed.Message, mayHaveHappened).ConfigureAwait(false);
         }
+        finally
+        {
+            if (isAudited || context.Response.StatusCode == StatusCodes.Status403Forbidden)
+                audit.Record(context, failure);
+        }
+    }
+
+    private async Task<string?> FindRefusalAsync(HttpContext context, bool isWrite)
+    {
+        if (!IsFromHere(context.Request, isWrite))
+        {
+            return $"The console accepts requests only from its own page. Scripts must send the header {Header}, with any value. Behind a proxy, "
+                + "call UseForwardedHeaders so that the application sees the browser's address.";
+        }
+        return !isWrite || await MayWriteAsync(context).ConfigureAwait(false) ? null
+            : options.WritePolicy is { } policy ? $"Only users who satisfy the policy '{policy}' can make changes."
+            : "This console is read-only. To allow changes, set WritePolicy or AllowsWrites.";
     }
 
     private static BadHttpRequestException Confidential(string what) => new(

@@ -55,7 +55,7 @@ public static class EtcdApiExtensions
         services.AddSingleton<CallGate>().AddSingleton<CallTable>().AddSingleton<MemberRegistry>().AddSingleton<Headers>();
         services.AddSingleton<IServiceMethodProvider<CallTable>>(static provider => provider.GetRequiredService<CallTable>());
         services.AddSingleton<EndlessStreams>().AddSingleton<Probes>().AddSingleton<JsonGateway>();
-        services.AddSingleton<CountedMarshallers>().AddSingleton<DirectCalls>();
+        services.AddSingleton<CountedMarshallers>().AddSingleton<DirectCalls>().AddSingleton<CallAudit>();
         services.AddSingleton<KvService>().AddSingleton<WatchService>().AddSingleton<ClusterService>().AddSingleton<WritesService>();
         services.AddSingleton<ElectionKeys>().AddSingleton<LeaseService>().AddSingleton<LockService>().AddSingleton<ElectionService>();
         services.AddSingleton<EtcdMetrics>();

@@ -2,6 +2,8 @@ using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -45,8 +47,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(_machine, _reader), StoreLog.Of(options)).Serve);
+            _node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(_machine, _reader), options).Serve);
     }
+
+    /// <summary>Creates the audit trail of this member for an application's loggers.</summary>
+    internal AuditTrail CreateAuditTrail(ILoggerFactory? loggers) =>
+        new(loggers, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
     public Task Completion => _parts.Completion;

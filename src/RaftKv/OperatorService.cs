@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
 using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node.Transport;
@@ -12,21 +13,26 @@ namespace RaftKv;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="beginCopy">Opens a copy of the store for a backup.</param>
-/// <param name="logger">Logs each operation and the remote address. Keys and values are never logged.</param>
-internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> beginCopy, ILogger logger)
+/// <param name="storeOptions">The store's options, for its loggers.</param>
+internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> beginCopy, KeyValueStoreOptions storeOptions)
 {
     private const int PageBytes = 256 * 1024;
+
+    private readonly ILogger _logger = StoreLog.Of(storeOptions);
+    private readonly AuditTrail _audit = store.CreateAuditTrail(storeOptions.LoggerFactory);
 
     public void Serve(IOperatorConnection connection, CancellationToken stopping)
     {
         OperatorRequest request = JsonSerializer.Deserialize(connection.Receive(), OperatorJson.Default.OperatorRequest)
             ?? throw new JsonException("The request is empty.");
         if (request.Operation != OperatorRequest.Status)
-            StoreLog.OperatorAsks(logger, store.Status.NodeId, connection.Remote, request.Operation);
+            StoreLog.OperatorAsks(_logger, store.Status.NodeId, connection.Remote, request.Operation);
         OperatorResponse response;
         try
         {
-            response = Respond(request, connection, stopping);
+            response = request.Operation is OperatorRequest.Status or OperatorRequest.Diagnose
+                ? Respond(request, connection, stopping)
+                : RespondAndAudit(request, connection, stopping);
         }
         catch (RaftKvException failure)
         {
@@ -41,6 +47,33 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
             response = new OperatorResponse { Failure = new(damage.Message, RaftKvError.Storage, WriteOutcome.NotApplied) };
         }
         Send(connection, response);
+    }
+
+    private OperatorResponse RespondAndAudit(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
+    {
+        AuditEntry entry = new("tool", request.Operation ?? "", connection.Remote)
+        {
+            User = (connection as OperatorConnection)?.Subject,
+            Account = request.Account,
+        };
+        entry.Target.AddJson(JsonSerializer.SerializeToElement(request with { Order = null }, OperatorJson.Default.OperatorRequest));
+        if (request.Order is { } order)
+        {
+            entry.Target.AddLiteral("change", order.Action.ToString());
+            entry.Target.AddJson(JsonSerializer.SerializeToElement(order with { Action = default }, OperatorJson.Default.MembershipOrder));
+        }
+        OperatorResponse response;
+        try
+        {
+            response = Respond(request, connection, stopping);
+        }
+        catch (Exception failure)
+        {
+            _audit.Record(entry, failure);
+            throw;
+        }
+        _audit.Record(entry, AuditResult.Succeeded);
+        return response;
     }
 
     private OperatorResponse Respond(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json;
+using RaftKv.Audit;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
@@ -126,6 +127,7 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
         OperatorRequest request, WriteOutcome ifBroken, Action<OperatorResponse>? takePage, Action<ReadOnlyMemory<byte>>? takePiece,
         CancellationToken cancellationToken)
     {
+        request = request with { Account = AuditEntry.OwnAccount };
         return Task.Factory.StartNew(Run, cancellationToken, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 
         OperatorResponse Run()

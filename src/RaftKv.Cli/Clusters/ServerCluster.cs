@@ -171,6 +171,7 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
 
     private RaftKvClient Connect(string urls, TimeSpan patience) => new(new RaftKvClientOptions
     {
+        OperatorAccount = Audit.AuditEntry.OwnAccount,
         EndPoints = urls,
         TrustedCaFile = credentials.TrustedRootsFile,
         CertificateFile = credentials.CertificateFile,

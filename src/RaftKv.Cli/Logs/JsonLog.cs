@@ -45,11 +45,14 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
         if (!IsEnabled(level))
             return;
         string at = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
-        message = Numbers.Rewrite(message);
+        // An audited key must stay as it is, even if it contains a node ID.
+        Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : Numbers.Rewrite;
+        message = rewrite(message);
         // The console format writes the message without quotes, but still escapes control characters.
         string line = IsForConsole
-            ? $"{at}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, Plain.Encoder)}{(fields.IsEmpty ? "" : "\t" + Json(fields))}"
-            : Json([("level", NameOf(level)), ("ts", at), ("caller", caller), ("msg", message), .. fields]);
+            ? $"{at}\t{NameOf(level)}\t{caller}\t{JsonEncodedText.Encode(message, Plain.Encoder)}"
+                + (fields.IsEmpty ? "" : "\t" + Json(fields, rewrite))
+            : Json([("level", NameOf(level)), ("ts", at), ("caller", caller), ("msg", message), .. fields], rewrite);
         ToEach(output => output.WriteLine(line));
     }
 
@@ -60,14 +63,14 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
             outputs = [.. outputs.Except(Files)];
     }
 
-    private string Json(ReadOnlySpan<(string Name, object? Value)> fields)
+    private static string Json(ReadOnlySpan<(string Name, object? Value)> fields, Func<string, string> rewrite)
     {
         using MemoryStream buffer = new();
         using (Utf8JsonWriter json = new(buffer, Plain))
         {
             json.WriteStartObject();
             foreach ((string name, object? value) in fields)
-                WriteField(json, name, value);
+                WriteField(json, name, value, rewrite);
             json.WriteEndObject();
         }
         return Encoding.UTF8.GetString(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));
@@ -102,7 +105,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
         }
     }
 
-    private void WriteField(Utf8JsonWriter json, string name, object? value)
+    private static void WriteField(Utf8JsonWriter json, string name, object? value, Func<string, string> rewrite)
     {
         json.WritePropertyName(name);
         switch (value)
@@ -123,7 +126,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
                 json.WriteEndArray();
                 break;
             default:
-                json.WriteStringValue(Numbers.Rewrite(Convert.ToString(value, CultureInfo.InvariantCulture) ?? ""));
+                json.WriteStringValue(rewrite(Convert.ToString(value, CultureInfo.InvariantCulture) ?? ""));
                 break;
         }
     }

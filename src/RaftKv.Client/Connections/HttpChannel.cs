@@ -34,6 +34,8 @@ internal sealed class HttpChannel : IChannel
             UseProxy = false,
         };
         _http = new HttpClient(new SizeErrorHandler(handler)) { Timeout = Timeout.InfiniteTimeSpan };
+        if (options.OperatorAccount is { } account)
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.ToolHeader, Uri.EscapeDataString(account));
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             // Given a handler instead, the channel would manage connections itself, and back off for up to two minutes after a failure.

@@ -9,6 +9,9 @@ internal sealed class KeyChange
     /// <summary>The new value, or null to delete the key.</summary>
     public string? Text { get; init; }
 
+    /// <summary>Whether the key is deleted. The audit trail needs it, because it never records <see cref="Text"/>.</summary>
+    public bool Deletes => Text is null;
+
     /// <summary>The key's mod revision when it was read, or 0 for a new key.</summary>
     public required long Revision { get; init; }
 }

@@ -27,8 +27,8 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
     {
         console.MapGet("api/keys", gate.Read(ListAsync));
         console.MapGet("api/folder", gate.Read(ListFolderAsync));
-        console.MapGet("api/key", gate.Read(GetAsync));
-        console.MapGet("api/history", gate.Read(GetHistoryAsync));
+        console.MapGet("api/key", gate.Download(GetAsync));
+        console.MapGet("api/history", gate.Download(GetHistoryAsync));
         console.MapPost("api/key", gate.Write(ChangeAsync));
     }
 

@@ -27,7 +27,7 @@ internal sealed class ObjectEndpoints(KeyValueStore store, ConsoleGate gate)
     public void Map(RouteGroupBuilder console)
     {
         console.MapGet("api/objects", gate.Read(ListAsync));
-        console.MapGet("api/object", gate.Read(SendStateAsync));
+        console.MapGet("api/object", gate.Download(SendStateAsync));
     }
 
     private async Task ListAsync(HttpContext context)

@@ -2,6 +2,7 @@ using System.Globalization;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using RaftKv.Audit;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
@@ -13,11 +14,12 @@ using RaftKv.Housekeeping;
 namespace RaftKv.Etcd.Calls;
 
 /// <summary>
-/// The pipeline for every gRPC and JSON call. It records metrics, checks admission and permissions, and translates failures to etcd's errors.
+/// The pipeline for every gRPC and JSON call. It records metrics and the audit trail, checks admission and permissions, and translates
+/// failures to etcd's errors.
 /// </summary>
 internal sealed class CallGate(
     KeyValueStore store, MemberAlarms alarms, AccessRules rules, EtcdMetrics metrics, IOptions<EtcdApiOptions> options, TimeProvider time,
-    MemberPublication publication, ILogger<CallGate> logger)
+    MemberPublication publication, CallAudit audit, ILogger<CallGate> logger)
 {
     /// <summary>The path prefix of the KV service.</summary>
     public const string Keys = "/etcdserverpb.KV/";
@@ -40,6 +42,7 @@ internal sealed class CallGate(
         // This is the hot path, so it duplicates StreamAsync instead of calling it.
         RequestAdmission.Received(context);
         using CallRecorder measure = metrics.Calls.Begin(context);
+        AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
@@ -50,17 +53,21 @@ internal sealed class CallGate(
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
                 ReadBarrierPolicy.Reached(context, request);
             }
+            entry = audit.Begin(context, request);
             await rules.CheckAsync(context, request).ConfigureAwait(false);
             RequireRoom(request);
             TResponse answer = await call(request, context).ConfigureAwait(false);
             TellSlow(context, time.GetElapsedTime(start));
             measure.Sent(answer);
             measure.Code = StatusCode.OK;
+            audit.Succeed(entry, answer);
             return answer;
         }
         catch (Exception e)
         {
-            throw await FailAsync(e, context, measure).ConfigureAwait(false);
+            RpcException failure = await FailAsync(e, context, measure).ConfigureAwait(false);
+            audit.Fail(entry, context, request, failure.Status);
+            throw failure;
         }
     }
 
@@ -70,7 +77,7 @@ internal sealed class CallGate(
         ServerCallContext context, TRequest request, IServerStreamWriter<TResponse> responses,
         Func<TRequest, IServerStreamWriter<TResponse>, ServerCallContext, Task> call)
         where TRequest : class =>
-        StreamAsync(context, async measure =>
+        StreamAsync(context, request, async measure =>
         {
             measure.Received(request);
             if (request is Wire.RangeRequest { Serializable: false } range)
@@ -88,25 +95,30 @@ internal sealed class CallGate(
         ServerCallContext context, IAsyncStreamReader<TRequest> requests, IServerStreamWriter<TResponse> responses,
         Func<IAsyncStreamReader<TRequest>, IServerStreamWriter<TResponse>, ServerCallContext, Task> call) =>
         StreamAsync(
-            context,
+            context, request: null,
             measure => call(new CountedReader<TRequest>(requests, measure), new CountedWriter<TResponse>(responses, measure), context));
 
     /// <summary>Whether the client requires the member to have a leader (etcd's <c>hasleader</c> header).</summary>
     public static bool NeedsLeader(ServerCallContext context) => context.Header("hasleader") == "true";
 
-    private async Task StreamAsync(ServerCallContext context, Func<CallRecorder, Task> call)
+    private async Task StreamAsync(ServerCallContext context, object? request, Func<CallRecorder, Task> call)
     {
         RequestAdmission.Received(context);
         using CallRecorder measure = metrics.Calls.Begin(context);
+        AuditEntry? entry = null;
         try
         {
             await AdmitAsync(context).ConfigureAwait(false);
+            entry = audit.Begin(context, request);
             await call(measure).ConfigureAwait(false);
             measure.Code = StatusCode.OK;
+            audit.Succeed(entry);
         }
         catch (Exception e)
         {
-            throw await FailAsync(e, context, measure).ConfigureAwait(false);
+            RpcException failure = await FailAsync(e, context, measure).ConfigureAwait(false);
+            audit.Fail(entry, context, request, failure.Status);
+            throw failure;
         }
     }
 

@@ -54,6 +54,19 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
         return caller.Roles.Contains(AuthStore.Root) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
     }
 
+    /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
+    public User? Identify(ServerCallContext context)
+    {
+        try
+        {
+            return auth.Current is { Enabled: true } data ? Find(data, context) : null;
+        }
+        catch (Exception e) when (e is RpcException or RaftKvException)
+        {
+            return null;
+        }
+    }
+
     private User Find(AuthData data, ServerCallContext context)
     {
         string? token = context.Header("token") ?? context.Header("authorization");

@@ -1,6 +1,8 @@
 using System.Text;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
 using RaftKv.Etcd.Wire.Stored;
 
 namespace RaftKv.Etcd.Users;
@@ -9,17 +11,23 @@ namespace RaftKv.Etcd.Users;
 /// <remarks>
 /// The browser prompts for a name and a password. A cookie then holds a token, which avoids a slow password check on every request.
 /// </remarks>
-internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
+internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn, KeyValueStore store, ILoggerFactory loggers)
 {
     private const string Cookie = "raftkv-token";
     private const string Scheme = "Basic ";
+
+    private readonly AuditTrail _audit = store.CreateAuditTrail(loggers);
 
     /// <summary>Passes the request on, or responds with 401 to ask for credentials.</summary>
     public async Task PassAsync(HttpContext context, RequestDelegate next)
     {
         AuthData data = auth.Current;
-        if (!data.Enabled || IsRoot(data, context.Request.Cookies[Cookie]) || await TrySignInAsync(data, context).ConfigureAwait(false))
+        string? user = data.Enabled
+            ? FindRoot(data, context.Request.Cookies[Cookie]) ?? await SignInAsync(data, context).ConfigureAwait(false)
+            : null;
+        if (!data.Enabled || user is not null)
         {
+            context.Items[AuditEntry.UserItem] = user;
             await next(context).ConfigureAwait(false);
             return;
         }
@@ -29,28 +37,38 @@ internal sealed class RootGate(AuthStore auth, ITokens tokens, SignIn signIn)
         await context.Response.WriteAsync("Log in as a user with the role root.\n").ConfigureAwait(false);
     }
 
-    private bool IsRoot(AuthData data, string? token)
+    // Returns the token's user if that user has the role root.
+    private string? FindRoot(AuthData data, string? token)
     {
         try
         {
             return !string.IsNullOrEmpty(token) && tokens.Read(data, token) is { } name
-                && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.Root) == true;
+                && AuthStore.FindUser(data, name)?.Roles.Contains(AuthStore.Root) == true ? name : null;
         }
         catch (RpcException)
         {
             // Users or roles changed after the token was issued, so the password must be checked again.
-            return false;
+            return null;
         }
     }
 
-    private async Task<bool> TrySignInAsync(AuthData data, HttpContext context)
+    private async Task<string?> SignInAsync(AuthData data, HttpContext context)
     {
         if (ReadPassword(context.Request.Headers.Authorization.ToString()) is not var (name, password))
-            return false;
+            return null;
+        bool isAdmitted = await TrySetCookieAsync(data, context, name, password).ConfigureAwait(false);
+        AuditEntry entry = new("console", "sign-in", HttpAudit.RemoteOf(context)) { User = isAdmitted ? name : null };
+        entry.Target.AddText("name", Encoding.UTF8.GetBytes(name));
+        _audit.Record(entry, isAdmitted ? AuditResult.Succeeded : AuditResult.Denied);
+        return isAdmitted ? name : null;
+    }
+
+    private async Task<bool> TrySetCookieAsync(AuthData data, HttpContext context, string name, string password)
+    {
         try
         {
             string token = await signIn.IssueAsync(name, password, context.RequestAborted).ConfigureAwait(false);
-            if (!IsRoot(data, token))
+            if (FindRoot(data, token) is null)
                 return false;
             CookieOptions options = new() { HttpOnly = true, IsEssential = true, SameSite = SameSiteMode.Strict, Secure = context.Request.IsHttps };
             context.Response.Cookies.Append(Cookie, token, options);

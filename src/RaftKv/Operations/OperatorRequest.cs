@@ -49,6 +49,9 @@ internal sealed record OperatorRequest(string Operation)
     /// <summary>The position of a command in the object's log.</summary>
     public string? Position { get; init; }
 
+    /// <summary>The operating system account that runs the tool, for the audit trail.</summary>
+    public string? Account { get; init; }
+
     public static OperatorRequest About(string operation, KeyRange range) =>
         new(operation) { Key = range.Start, IsRange = !range.IsSingle, End = range.IsSingle ? null : range.End?.ToArray() };
 

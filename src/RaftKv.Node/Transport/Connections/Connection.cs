@@ -38,6 +38,9 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <summary>The URIs in the peer's certificate, or null without TLS.</summary>
     public IReadOnlyList<string>? PeerNames { get; set; }
 
+    /// <summary>The subject of the peer's certificate, or null if no certificate was verified.</summary>
+    public string? PeerSubject { get; set; }
+
     /// <summary>The bytes that tie a proof of the secret to this connection. Empty without <see cref="SecretTls"/>.</summary>
     public byte[] ChannelBinding { get; set; } = [];
 

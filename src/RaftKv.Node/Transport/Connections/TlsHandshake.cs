@@ -113,6 +113,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
             return refused;
         List<string> names = NamesOf(stream.RemoteCertificate);
         connection.PeerNames = names.Count == 0 && acceptsUnnamed ? null : names;
+        connection.PeerSubject = stream.RemoteCertificate?.Subject;
         return null;
     }
 

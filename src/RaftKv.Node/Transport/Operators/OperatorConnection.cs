@@ -23,6 +23,9 @@ internal sealed class OperatorConnection : IOperatorConnection
 
     public string Remote { get; }
 
+    /// <inheritdoc cref="Connection.PeerSubject"/>
+    public string? Subject => _connection.PeerSubject;
+
     /// <summary>Why the other side refused this one; null until <see cref="Receive"/> has thrown for that reason.</summary>
     public Refusal? Refusal { get; private set; }
 

@@ -1,0 +1,129 @@
+using System.Collections;
+using System.Globalization;
+using System.Text;
+using Google.Protobuf;
+using Google.Protobuf.Reflection;
+using Grpc.Core;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
+using RaftKv.Etcd.Errors;
+using RaftKv.Etcd.Gateway;
+using RaftKv.Etcd.Users;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Calls;
+
+/// <summary>Records calls in the audit trail. It lists the calls that are exempt, so that a new call is audited by default.</summary>
+internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFactory loggers)
+{
+    private const string Keys = "/etcdserverpb.KV/";
+
+    // The services for applications' data, and gRPC's own.
+    private static readonly string[] DataServices =
+        [Keys, "/etcdserverpb.Lease/", "/etcdserverpb.Watch/", "/raftkvpb.Writes/", "/v3lockpb.", "/v3electionpb.", "/grpc."];
+
+    private readonly AuditTrail _trail = store.CreateAuditTrail(loggers);
+
+    /// <summary>Describes a call before it runs, because it may change its own user or its request. Returns null if the call is exempt.</summary>
+    /// <param name="context">The call.</param>
+    /// <param name="request">Its request, or null for a stream of requests.</param>
+    public AuditEntry? Begin(ServerCallContext context, object? request)
+    {
+        if (IsOperatorAction(context, request))
+            return Describe(context, request, isKeyWrite: false);
+        return request is PutRequest or DeleteRangeRequest or TxnRequest or LeaseRevokeRequest && _trail.IncludesKeyWrites
+            ? Describe(context, request, isKeyWrite: true)
+            : null;
+    }
+
+    /// <summary>Records a call that has succeeded, unless it is exempt.</summary>
+    public void Succeed(AuditEntry? entry, object? response = null)
+    {
+        if (entry is not null)
+            _trail.Record(entry, AuditResult.Succeeded, response is TxnResponse { Succeeded: false } ? "the failure branch ran" : "");
+    }
+
+    /// <summary>Records a call that has failed, perhaps before <see cref="Begin"/>. A lack of permission is recorded for exempt calls too.</summary>
+    public void Fail(AuditEntry? entry, ServerCallContext context, object? request, Status status)
+    {
+        entry ??= status.StatusCode == StatusCode.PermissionDenied ? Describe(context, request, isKeyWrite: false) : Begin(context, request);
+        // The text of an unexpected error may quote a value.
+        if (entry is not null)
+            _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
+    }
+
+    private static bool IsOperatorAction(ServerCallContext context, object? request)
+    {
+        // Monitoring polls these.
+        if (request is StatusRequest or MemberListRequest or FactsRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get })
+            return false;
+        string method = context.Method;
+        if (method.StartsWith(Keys, StringComparison.Ordinal))
+            return request is CompactionRequest || context.Header(AuditEntry.ToolHeader) is not null;
+        foreach (string service in DataServices)
+        {
+            if (method.StartsWith(service, StringComparison.Ordinal))
+                return false;
+        }
+        return true;
+    }
+
+    private static AuditResult ResultOf(Status status) => status.StatusCode switch
+    {
+        StatusCode.PermissionDenied or StatusCode.Unauthenticated => AuditResult.Denied,
+        _ when new[] { EtcdStatus.UserEmpty, EtcdStatus.AuthFailed, EtcdStatus.AuthRevisionOld, EtcdStatus.PasswordForNone }
+            .Any(denial => denial.Detail == status.Detail) => AuditResult.Denied,
+        StatusCode.Unknown or StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => AuditResult.Unknown,
+        _ => AuditResult.Failed,
+    };
+
+    private static void AddFields(AuditTarget target, IMessage message, string prefix)
+    {
+        foreach (FieldDescriptor field in message.Descriptor.Fields.InFieldNumberOrder())
+        {
+            object? content = field.Accessor.GetValue(message);
+            foreach (object? item in content as IList ?? new[] { content })
+                AddField(target, prefix + field.Name, item);
+        }
+    }
+
+    private static void AddField(AuditTarget target, string path, object? content)
+    {
+        switch (content)
+        {
+            case IMessage nested:
+                AddFields(target, nested, $"{path}.");
+                break;
+            case ByteString bytes:
+                target.AddText(path, bytes.Span);
+                break;
+            case string text:
+                target.AddText(path, Encoding.UTF8.GetBytes(text));
+                break;
+            // Member IDs are unsigned, and operators know them in hexadecimal.
+            case ulong id and not 0:
+                target.AddLiteral(path, id.ToString("x", CultureInfo.InvariantCulture));
+                break;
+            case true:
+                target.AddLiteral(path, "true");
+                break;
+            case (long and not 0L) or (int and not 0) or Enum:
+                target.AddLiteral(path, Convert.ToString(content, CultureInfo.InvariantCulture)!);
+                break;
+        }
+    }
+
+    private AuditEntry Describe(ServerCallContext context, object? request, bool isKeyWrite)
+    {
+        string? account = context.Header(AuditEntry.ToolHeader);
+        AuditEntry entry = new(account is null ? "etcd" : "tool", context.Method, HttpAudit.RemoteOf(context.Http()))
+        {
+            User = access.Identify(context)?.Name.ToStringUtf8() ?? HttpAudit.UserOf(context.Http()),
+            Account = account is null ? null : Uri.UnescapeDataString(account),
+            IsKeyWrite = isKeyWrite,
+        };
+        if (request is IMessage message)
+            AddFields(entry.Target, message, "");
+        return entry;
+    }
+}

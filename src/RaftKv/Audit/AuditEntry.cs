@@ -1,0 +1,34 @@
+namespace RaftKv.Audit;
+
+/// <summary>An action for the audit trail: who requested it, from where, and what it is about.</summary>
+/// <param name="via">The way into the member: <c>console</c>, <c>tool</c> or <c>etcd</c>.</param>
+/// <param name="action">The name of the operation, the route or the method.</param>
+/// <param name="remote">The caller's address.</param>
+internal sealed class AuditEntry(string via, string action, string remote)
+{
+    /// <summary>The header with which <c>raftkv</c> marks its calls of the etcd API. Its value is <see cref="Account"/>, URI-escaped.</summary>
+    public const string ToolHeader = "raftkv-operator";
+
+    /// <summary>The key of an HTTP request's item that holds the name of a user who has logged in outside ASP.NET Core's authentication.</summary>
+    public static readonly object UserItem = new();
+
+    /// <summary>The operating system account of this process, as <c>user@host</c>.</summary>
+    public static string OwnAccount => $"{Environment.UserName}@{Environment.MachineName}";
+
+    public string Via => via;
+
+    public string Action => action;
+
+    public string Remote => remote;
+
+    /// <summary>The authenticated user or the subject of the caller's certificate. Null if the caller has proved no name.</summary>
+    public string? User { get; init; }
+
+    /// <summary>The operating system account that <c>raftkv</c> reports. The member cannot verify it.</summary>
+    public string? Account { get; init; }
+
+    /// <summary>Whether the action is an application's key write, which is too frequent to be logged by default.</summary>
+    public bool IsKeyWrite { get; init; }
+
+    public AuditTarget Target { get; } = new();
+}

@@ -1,0 +1,56 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace RaftKv.Audit;
+
+/// <summary>Logs operators' actions in a category of their own. The console, the tool and the etcd API each call it from their one gate.</summary>
+/// <param name="loggers">The application's loggers.</param>
+/// <param name="member">Returns the cluster's name and this member's name, as <c>cluster/member</c>.</param>
+internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> member)
+{
+    public const string Category = "RaftKv.Audit";
+
+    private const string Line = "{Action} {Result}: user=\"{User}\" account=\"{Account}\" remote={Remote} via={Via} member={Member} "
+        + "reason=\"{Reason}\" {Target}";
+
+    private readonly ILogger _logger = loggers?.CreateLogger(Category) ?? NullLogger.Instance;
+
+    /// <summary>Whether entries with <see cref="AuditEntry.IsKeyWrite"/> are logged.</summary>
+    public bool IncludesKeyWrites => _logger.IsEnabled(LogLevel.Debug);
+
+    /// <summary>Logs an action that has ended.</summary>
+    /// <param name="entry">The action.</param>
+    /// <param name="result">How it ended.</param>
+    /// <param name="reason">An error code. Never pass an exception's message, which may quote a value.</param>
+    public void Record(AuditEntry entry, AuditResult result, string reason = "")
+    {
+        Action<ILogger, string, string, string, string, string, string, string, string, string> log =
+            entry.IsKeyWrite && result != AuditResult.Denied ? KeyWrite : result == AuditResult.Succeeded ? Succeeded : NotSucceeded;
+        log(
+            _logger, AuditTarget.Escape(entry.Action), result.ToString(), AuditTarget.Escape(entry.User ?? ""),
+            AuditTarget.Escape(entry.Account ?? ""), entry.Remote, entry.Via, member(), AuditTarget.Escape(reason), entry.Target.ToString());
+    }
+
+    /// <summary>Logs an action that has thrown an exception.</summary>
+    public void Record(AuditEntry entry, Exception failure) => Record(
+        entry,
+        failure is RaftKvException { Outcome: WriteOutcome.NotApplied } or InvalidRequestException or CompactedException or FutureRevisionException
+            ? AuditResult.Failed
+            : AuditResult.Unknown,
+        failure is RaftKvException known ? known.Error.ToString() : failure.GetType().Name);
+
+    [LoggerMessage(250, LogLevel.Information, Line)]
+    private static partial void Succeeded(
+        ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
+        string target);
+
+    [LoggerMessage(251, LogLevel.Warning, Line)]
+    private static partial void NotSucceeded(
+        ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
+        string target);
+
+    [LoggerMessage(252, LogLevel.Debug, Line)]
+    private static partial void KeyWrite(
+        ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
+        string target);
+}
