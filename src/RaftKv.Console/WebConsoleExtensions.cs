@@ -61,7 +61,7 @@ public static class WebConsoleExtensions
         PageFiles.Map(console);
         new StatusEndpoint(store, monitor, new ClusterExaminer(store, time), gate).Map(console);
         new KeyEndpoints(store, gate).Map(console);
-        new WatchEndpoint(store, gate, lifetime.ApplicationStopping).Map(console);
+        new WatchEndpoint(store, gate, time, lifetime.ApplicationStopping).Map(console);
         new LeaseEndpoint(store, gate).Map(console);
         new ObjectEndpoints(store, gate).Map(console);
         new JobEndpoint(store, gate).Map(console);

@@ -191,7 +191,7 @@ public static class EtcdApiExtensions
             {
                 OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
             });
-            listen.Use(CertificateRefusal.Use);
+            listen.Use(CertificateRefusal.Use).Use(certificates.Monitor);
             listen.Use(AuthorityRepairPipe.Use).Use(lift);
         });
     }

@@ -180,4 +180,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(25, LogLevel.Warning, "The previous certificates stay in use: {Reason}")]
     public static partial void CertificatesKept(ILogger logger, string reason);
+
+    [LoggerMessage(253, LogLevel.Information, "Reloaded the certificate {File} and the trusted authorities: {Summary}")]
+    public static partial void CertificatesReloaded(ILogger logger, string file, string summary);
 }

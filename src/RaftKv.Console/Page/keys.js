@@ -75,7 +75,9 @@ export function keysView(main, prefix, status, prefixId) {
         live.replaceChildren(live.firstChild, state, list);
         stream = new EventSource(prefixId ? `api/watch?prefixId=${prefixId}` : `api/watch?prefix=${encodeURIComponent(field.value)}`);
         stream.onopen = () => { state.textContent = "Connected."; };
-        stream.onerror = () => { state.textContent = "Reconnecting. Changes made in the meantime are not shown."; };
+        stream.onerror = () => {
+            state.textContent = stream.readyState === EventSource.CLOSED ? "Disconnected. Sign in and reload the page." : "Reconnecting.";
+        };
         stream.onmessage = message => {
             for (const change of JSON.parse(message.data).items)
                 list.prepend(describeChange(change));

@@ -86,7 +86,8 @@ internal sealed class CallGate(
                 range.Serializable = true;
             }
             await rules.CheckAsync(context, request).ConfigureAwait(false);
-            await call(request, new CountedWriter<TResponse>(responses, measure), context).ConfigureAwait(false);
+            AuthorizedWriter<TResponse> writer = new(new CountedWriter<TResponse>(responses, measure), rules, context, request);
+            await call(request, writer, context).ConfigureAwait(false);
         });
 
     /// <summary>Runs a bidirectional streaming call.</summary>

@@ -4,13 +4,14 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
+using RaftKv.Node;
 using RaftKv.Node.Transport;
 
 namespace RaftKv.Etcd.Listening;
 
 /// <summary>
-/// The server's certificate and the CAs that it trusts for clients. The files are checked for changes on each connection. If they cannot be read, for
-/// example while they are being replaced, the previous certificates stay in use.
+/// The server's certificate and the CAs that it trusts for clients. The files are checked for changes on each connection, and periodically
+/// while clients with certificates are connected. If they cannot be read, as during a replacement, the previous certificates stay in use.
 /// </summary>
 internal sealed class ServerCertificates
 {
@@ -18,9 +19,13 @@ internal sealed class ServerCertificates
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Lock _lock = new();
+    private readonly CertificateMonitor _monitor = new();
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) _current;
     private string _seen;
     private string? _failure;
+    private string? _checkFailure;
+    private ITimer? _timer;
+    private int _monitored;
 
     /// <exception cref="IOException">A file cannot be read.</exception>
     /// <exception cref="CryptographicException">A file has the wrong content, or the certificate and the key do not match.</exception>
@@ -58,9 +63,67 @@ internal sealed class ServerCertificates
                 ?? _files.Policy.Refuses?.Invoke(new TlsPeer(chain!, connection.RemoteEndPoint, wasDialed: false));
             if (verdict.Reason is { } refusal)
                 ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, refusal);
+            else
+                connection.Features.Set(new CertificateMonitor.Admission(chain!, wasDialed: false, needsAnchor: true));
             return true;
         };
         return options;
+    }
+
+    /// <summary>The connection middleware that closes a connection once its certificate is no longer trusted. Install it after TLS.</summary>
+    public ConnectionDelegate Monitor(ConnectionDelegate next) => connection =>
+        connection.Features.Get<CertificateMonitor.Admission>() is { } admission ? MonitorAsync(connection, admission, next) : next(connection);
+
+    private async Task MonitorAsync(ConnectionContext connection, CertificateMonitor.Admission admission, ConnectionDelegate next)
+    {
+        _monitor.Add(admission, reason =>
+        {
+            ApiLog.ConnectionRejected(_logger, connection.RemoteEndPoint, reason);
+            connection.Abort(new ConnectionAbortedException(reason));
+        });
+        CountMonitored(1);
+        try
+        {
+            await next(connection).ConfigureAwait(false);
+        }
+        finally
+        {
+            _monitor.Remove(admission);
+            CountMonitored(-1);
+        }
+    }
+
+    // The timer exists only while connections are open, so it ends with the server.
+    private void CountMonitored(int change)
+    {
+        lock (_lock)
+        {
+            _monitored += change;
+            if (_monitored > 0)
+            {
+                _timer ??= _time.CreateTimer(_ => CheckConnections(), null, CertificateMonitor.Interval, CertificateMonitor.Interval);
+                return;
+            }
+            _timer?.Dispose();
+            _timer = null;
+        }
+    }
+
+    [SuppressMessage("Design", "CA1031", Justification = "An exception in a timer's callback would end the host's process.")]
+    private void CheckConnections()
+    {
+        try
+        {
+            X509Certificate2Collection trusted = Current().Trust!.CustomTrustStore;
+            _monitor.Check(trusted, trusted, _files.Policy);
+            _checkFailure = null;
+        }
+        catch (Exception e)
+        {
+            if (_checkFailure != e.Message)
+                ApiLog.CertificatesKept(_logger, _files.CertificateFile, e.Message);
+            _checkFailure = e.Message;
+        }
     }
 
     private (SslStreamCertificateContext Own, X509ChainPolicy? Trust) Current()
@@ -71,7 +134,11 @@ internal sealed class ServerCertificates
             {
                 string seen = Look();
                 if (seen != _seen)
+                {
                     (_current, _seen) = (Read(), seen);
+                    string summary = CertificateChecks.Summarize(_current.Own.TargetCertificate, _current.Trust?.CustomTrustStore);
+                    NodeLog.CertificatesReloaded(_logger, _files.CertificateFile, summary);
+                }
                 _failure = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)

@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
-using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
@@ -27,7 +26,7 @@ internal sealed class WatchService(
     {
         using WatchStream stream = new(
             store, headers, responseStream, new WatchMemory(memory, context), options.Value.RequestBytesMax + FragmentSlack,
-            request => Judge(request, context));
+            request => new WatchPermission(access, context, request));
         metrics.Watches.Add(stream.Look);
         try
         {
@@ -38,21 +37,6 @@ internal sealed class WatchService(
         finally
         {
             metrics.Watches.Remove(stream.Look);
-        }
-    }
-
-    // Returns why the watch is denied, or null. A denied watch does not end its stream.
-    private string? Judge(WatchCreateRequest request, ServerCallContext context)
-    {
-        try
-        {
-            access.Require(context, Permission.Types.Type.Read, request.Key, request.RangeEnd);
-            return null;
-        }
-        catch (RpcException e)
-        {
-            // The format in which etcd's Go client prints errors.
-            return $"rpc error: code = {e.StatusCode} desc = {e.Status.Detail}";
         }
     }
 

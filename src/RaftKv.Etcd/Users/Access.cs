@@ -15,6 +15,12 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
 {
     private const string Bearer = "Bearer ";
 
+    // The user of an open stream, as it was when the stream was admitted. It replaces the credentials of the call.
+    private User? _pinned;
+
+    /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
+    public object Version => auth.Current;
+
     /// <summary>Whether authentication is enabled.</summary>
     public bool IsOn => auth.Current.Enabled;
 
@@ -54,6 +60,12 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
         return caller.Roles.Contains(AuthStore.Root) || caller.Name.ToStringUtf8() == user || (role is not null && caller.Roles.Contains(role));
     }
 
+    /// <summary>
+    /// Returns the checks for the rest of a stream. They fail once its user is deleted, has a new password or lacks the permission. As in etcd, they
+    /// do not fail because the stream's token has expired.
+    /// </summary>
+    public Access Pin(ServerCallContext context) => new(auth, tokens, confidential, options) { _pinned = Identify(context) };
+
     /// <summary>Returns the call's user, or null if it has none. A call that needs a user fails at its own check.</summary>
     public User? Identify(ServerCallContext context)
     {
@@ -69,6 +81,11 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
 
     private User Find(AuthData data, ServerCallContext context)
     {
+        if (_pinned is not null)
+        {
+            return data.Users.FirstOrDefault(user => user.Name == _pinned.Name && user.Password == _pinned.Password)
+                ?? throw EtcdStatus.InvalidToken.Error();
+        }
         string? token = context.Header("token") ?? context.Header("authorization");
         if (!string.IsNullOrEmpty(token))
         {

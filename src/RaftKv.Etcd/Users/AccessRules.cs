@@ -14,6 +14,9 @@ internal sealed class AccessRules(Access access, ConfidentialAccess confidential
     /// <summary>Whether authentication is on.</summary>
     public bool AreOn => access.IsOn;
 
+    /// <inheritdoc cref="Access.Pin"/>
+    public AccessRules Pin(ServerCallContext context) => new(access.Pin(context), confidential, store, options);
+
     /// <summary>Rejects a request if its user lacks a required permission.</summary>
     public async ValueTask CheckAsync(ServerCallContext context, object request)
     {

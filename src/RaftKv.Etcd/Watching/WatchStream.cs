@@ -16,10 +16,10 @@ namespace RaftKv.Etcd.Watching;
 /// <param name="responses">The stream to the client.</param>
 /// <param name="memory">Reserves memory for large batches.</param>
 /// <param name="fragmentBytes">The size above which a response is split, if its watch accepts fragments.</param>
-/// <param name="judge">Returns why a watch is denied, or null if it is allowed.</param>
+/// <param name="permissionOf">Creates the permission check of a watch. A denied watch does not end its stream.</param>
 internal sealed class WatchStream(
     KeyValueStore store, Headers headers, IServerStreamWriter<WatchResponse> responses, WatchMemory memory, int fragmentBytes,
-    Func<WatchCreateRequest, string?> judge) : IDisposable
+    Func<WatchCreateRequest, WatchPermission> permissionOf) : IDisposable
 {
     // Buffered responses are flushed when they exceed this size.
     private const int UnsentBytesMax = 64 * 1024;
@@ -119,12 +119,17 @@ internal sealed class WatchStream(
         memory.TryRead(_watches, out WatchNews? next);
         for (int count = 1; next is { } news; count++)
         {
+            // The check follows the read, so no event that was written after a permission was withdrawn is sent.
+            WatchTraits traits = _traits[news.Id];
+            string? denial = traits.Permission.FindDenial();
+            if (denial is not null)
+                _watches.Remove(news.Id);
             // Read one ahead, because the last write must flush.
             next = null;
             bool isLast = count == NewsPerTurn || !memory.TryRead(_watches, out next);
-            if (news.Batch is not { } batch)
+            if (denial is not null || news.Batch is not { } batch)
             {
-                await WriteAsync(End(news), isLast, cancellationToken).ConfigureAwait(false);
+                await WriteAsync(End(news, denial), isLast, cancellationToken).ConfigureAwait(false);
                 continue;
             }
             if (told.Response is null || batch != told.Batch)
@@ -133,7 +138,6 @@ internal sealed class WatchStream(
                 told = (batch, response, response.CalculateSize());
             }
             told.Response.WatchId = news.Id;
-            WatchTraits traits = _traits[news.Id];
             traits.WasServed = true;
             await (traits.TakesFragments && told.Bytes > fragmentBytes
                 ? WriteFragmentsAsync(told.Response, cancellationToken)
@@ -148,7 +152,8 @@ internal sealed class WatchStream(
             request.Key = FirstKey;
         ResponseHeader header = headers.Now();
         long id = request.WatchId == 0 ? DrawId() : request.WatchId;
-        string? refusal = Refuse(request) ?? Add(id, request, header.Revision + 1);
+        WatchPermission permission = permissionOf(request);
+        string? refusal = permission.FindDenial() ?? Refuse(request) ?? Add(id, request, permission, header.Revision + 1);
         WatchResponse answer = refusal is null
             ? new WatchResponse { Header = header, WatchId = id, Created = true }
             : new WatchResponse { Header = header, WatchId = -1, Created = true, Canceled = true, CancelReason = refusal };
@@ -157,8 +162,6 @@ internal sealed class WatchStream(
 
     private string? Refuse(WatchCreateRequest request)
     {
-        if (judge(request) is { } denied)
-            return denied;
         if (request.StartRevision < 0)
             return EtcdStatus.Compacted.Detail;
         bool isOpen = request.RangeEnd.Length == 1 && request.RangeEnd[0] == 0;
@@ -169,7 +172,7 @@ internal sealed class WatchStream(
             : null;
     }
 
-    private string? Add(long id, WatchCreateRequest request, long next)
+    private string? Add(long id, WatchCreateRequest request, WatchPermission permission, long next)
     {
         WatchOptions options = new()
         {
@@ -187,7 +190,7 @@ internal sealed class WatchStream(
         {
             return e.Message;
         }
-        _traits.Add(id, new WatchTraits(request));
+        _traits.Add(id, new WatchTraits(request, permission));
         return null;
     }
 
@@ -231,9 +234,11 @@ internal sealed class WatchStream(
             await WriteAsync(new WatchResponse { Header = Header(revision), WatchId = id }, id == told[^1], cancellationToken).ConfigureAwait(false);
     }
 
-    private WatchResponse End(WatchNews news)
+    private WatchResponse End(WatchNews news, string? denial)
     {
         _traits.Remove(news.Id);
+        if (denial is not null)
+            return new WatchResponse { Header = headers.Now(), WatchId = news.Id, Canceled = true, CancelReason = denial };
         // etcd sends no revision in this header.
         return new WatchResponse { Header = headers.At(0), WatchId = news.Id, Canceled = true, CompactRevision = news.Ended!.CompactedRevision };
     }

@@ -2,9 +2,11 @@ using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Watching;
 
-/// <summary>A watch's options for progress notifications and fragments.</summary>
-internal sealed class WatchTraits(WatchCreateRequest request)
+/// <summary>A watch's permission, and its options for progress notifications and fragments.</summary>
+internal sealed class WatchTraits(WatchCreateRequest request, WatchPermission permission)
 {
+    public WatchPermission Permission => permission;
+
     public bool WantsProgress { get; } = request.ProgressNotify;
 
     public bool TakesFragments { get; } = request.Fragment;

@@ -93,6 +93,8 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
         {
             _started = true;
             _threads.Add(() => _acceptor.Run(_stopped));
+            if (_options.Certificates is { } certificates)
+                _threads.Add(() => MonitorCertificates(certificates));
             StartSenders();
         }
     }
@@ -247,6 +249,28 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
     }
 
     private bool IsPeer(NodeId node) => _senders.ContainsKey(node);
+
+    // It has its own thread, because a source may read files.
+    private void MonitorCertificates(ICertificateSource source)
+    {
+        string? failure = null;
+        while (!_stopped.IsCancellationRequested)
+        {
+            try
+            {
+                _options.CertificateMonitor.Check(source.Current().TrustedRoots, source.CurrentForDialing().TrustedRoots, source.Policy);
+                failure = null;
+            }
+            catch (Exception e)
+            {
+                // The source is the application's code. Its failure withdraws no trust, so the connections stay open.
+                if (failure != e.Message)
+                    NodeLog.CertificatesKept(_options.Logger, e.Message);
+                failure = e.Message;
+            }
+            Pause.For(CertificateMonitor.Interval, _options.Clock, _stopped);
+        }
+    }
 
     private void StartSenders()
     {

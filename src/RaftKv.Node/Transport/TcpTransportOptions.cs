@@ -130,6 +130,9 @@ public sealed class TcpTransportOptions
     /// <summary>The rate-limited log of connection events.</summary>
     internal ConnectionJournal Journal => LazyInitializer.EnsureInitialized(ref _journal, () => new ConnectionJournal(Logger, Self, Time));
 
+    /// <summary>The open connections that were admitted by a certificate.</summary>
+    internal CertificateMonitor CertificateMonitor { get; } = new();
+
     /// <summary>Seeds the jitter of reconnecting; should differ between members.</summary>
     public required ulong Seed { get; init; }
 

@@ -45,6 +45,12 @@ internal sealed class CertificateRules
         }
     }
 
+    /// <inheritdoc cref="TlsPolicy.FindRevoked"/>
+    /// <exception cref="IOException">The revocation list cannot be read.</exception>
+    public string[] FindRevoked(IEnumerable<string> serials) =>
+        // RemoveEntry is .NET's only way to test for an entry.
+        ReadRevocations() is { } list ? [.. serials.Where(serial => list.RemoveEntry(Convert.FromHexString(serial)))] : [];
+
     private CertificateRevocationListBuilder? ReadRevocations()
     {
         if (_revocationsFile is null)
@@ -62,12 +68,10 @@ internal sealed class CertificateRules
         }
     }
 
-    // RemoveEntry is .NET's only way to test for an entry. The root is skipped, because a CA's list covers only the certificates that it issued.
+    // The root is skipped, because a CA's list covers only the certificates that it issued.
     private string? Revoked(TlsPeer peer) =>
-        ReadRevocations() is { } list
-        && peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1))
-            .FirstOrDefault(shown => list.RemoveEntry(shown.SerialNumberBytes.Span)) is { } revoked
-            ? $"certificate serial {revoked.SerialNumber} revoked"
+        FindRevoked(peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(shown => shown.SerialNumber)) is [var serial, ..]
+            ? $"certificate serial {serial} revoked"
             : null;
 
     private string? NotAllowed(X509Certificate2 shown)

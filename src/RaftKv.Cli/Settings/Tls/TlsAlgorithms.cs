@@ -30,7 +30,8 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
         return new TlsAlgorithms(protocols, new CipherSuitesPolicy(suites.Union(OfTls13)));
     }
 
-    public TlsPolicy With(CertificateRules rules) => new() { Protocols = Protocols, CipherSuites = Suites, Refuses = rules.Refusal };
+    public TlsPolicy With(CertificateRules rules) =>
+        new() { Protocols = Protocols, CipherSuites = Suites, Refuses = rules.Refusal, FindRevoked = rules.FindRevoked };
 
     private static SslProtocols? Version(string text) => text switch
     {

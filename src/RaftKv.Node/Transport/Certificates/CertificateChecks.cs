@@ -15,6 +15,11 @@ internal static class CertificateChecks
     public static string Fingerprint(params IEnumerable<string?> paths) =>
         string.Concat(paths.OfType<string>().Select(path => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))));
 
+    /// <summary>Describes a certificate and the trusted authorities, for the event of a reload.</summary>
+    public static string Summarize(X509Certificate2 own, X509Certificate2Collection? roots) =>
+        $"{own.Subject} is valid until {own.NotAfter.ToUniversalTime():u}"
+        + (roots is null ? "" : $"; trusted: {string.Join("; ", roots.Select(static root => $"{root.Subject} ({root.Thumbprint})"))}");
+
     /// <summary>Reads a certificate, its key, and the intermediates that follow it in its file.</summary>
     /// <exception cref="CryptographicException">The files are not a certificate and its key.</exception>
     public static (X509Certificate2 Own, X509Certificate2Collection Intermediates) ReadOwn(string certificatePath, string keyPath)

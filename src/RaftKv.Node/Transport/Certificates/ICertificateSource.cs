@@ -4,7 +4,7 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>
 /// Provides the certificates for connections between members. It is called for each connection, so new certificates take effect without a restart.
-/// Open connections are not affected. It must be thread-safe.
+/// It is also called once a second, to close the connections whose certificate authority is no longer trusted. It must be thread-safe.
 /// </summary>
 public interface ICertificateSource
 {

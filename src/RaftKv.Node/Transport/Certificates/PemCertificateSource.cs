@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>Loads certificates from PEM files, and reloads them when a file changes.</summary>
 /// <remarks>
-/// The files are checked when a connection needs them, at most once in <see cref="LookInterval"/>. If they are unreadable or do not match, as during
+/// The files are checked whenever the certificates are requested, at most once in <see cref="LookInterval"/>. If they are unreadable or do not match, as during
 /// a replacement, the previous certificates stay in use and a warning is logged.
 /// </remarks>
 public sealed class PemCertificateSource : ICertificateSource
@@ -21,6 +21,7 @@ public sealed class PemCertificateSource : ICertificateSource
     private readonly bool _acceptsUnnamed;
     private TransportCertificates _current;
     private string _seen;
+    private string? _failure;
     private long _lookedAt;
 
     /// <summary>Reads the files.</summary>
@@ -28,7 +29,7 @@ public sealed class PemCertificateSource : ICertificateSource
     /// <param name="keyPath">The certificate's unencrypted private key.</param>
     /// <param name="rootsPath">The trusted roots.</param>
     /// <param name="time">The source of time; default <see cref="TimeProvider.System"/>.</param>
-    /// <param name="logger">Receives warnings about unreadable files; default none.</param>
+    /// <param name="logger">Receives an event for each reload, and warnings about unreadable files; default none.</param>
     /// <exception cref="RaftKvException">The files are unreadable or do not match. The message includes the files and the reason.</exception>
     public PemCertificateSource(
         string certificatePath, string keyPath, string rootsPath, TimeProvider? time = null, ILogger? logger = null)
@@ -74,14 +75,18 @@ public sealed class PemCertificateSource : ICertificateSource
             try
             {
                 string seen = Look();
-                if (seen == _seen)
-                    return _current;
-                _current = Read();
-                _seen = seen;
+                if (seen != _seen)
+                {
+                    (_current, _seen) = (Read(), seen);
+                    NodeLog.CertificatesReloaded(_logger, _certificatePath, CertificateChecks.Summarize(_current.Certificate, _current.TrustedRoots));
+                }
+                _failure = null;
             }
             catch (Exception e) when (e is IOException or UnauthorizedAccessException or CryptographicException)
             {
-                NodeLog.CertificatesKept(_logger, Failure(e));
+                if (_failure != e.Message)
+                    NodeLog.CertificatesKept(_logger, Failure(e));
+                _failure = e.Message;
             }
             return _current;
         }

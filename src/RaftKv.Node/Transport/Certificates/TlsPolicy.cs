@@ -22,4 +22,7 @@ public sealed class TlsPolicy
     /// </summary>
     /// <value>Default null: all trusted certificates are accepted.</value>
     public Func<TlsPeer, string?>? Refuses { get; init; }
+
+    /// <summary>Returns the revoked ones among distinct serial numbers in hexadecimal. It is called periodically for open connections.</summary>
+    internal Func<IEnumerable<string>, IEnumerable<string>>? FindRevoked { get; init; }
 }

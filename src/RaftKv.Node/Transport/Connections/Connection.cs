@@ -41,6 +41,9 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <summary>The subject of the peer's certificate, or null if no certificate was verified.</summary>
     public string? PeerSubject { get; set; }
 
+    /// <summary>Called when the connection is disposed of.</summary>
+    public Action? Disposed { get; set; }
+
     /// <summary>The bytes that tie a proof of the secret to this connection. Empty without <see cref="SecretTls"/>.</summary>
     public byte[] ChannelBinding { get; set; } = [];
 
@@ -169,6 +172,7 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
     /// <summary>Closes the connection. The owner calls it when the connection is no longer in use.</summary>
     public void Dispose()
     {
+        Disposed?.Invoke();
         _tls?.Dispose();
         _plain.Dispose();
         _plain.Break();

@@ -105,7 +105,7 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 
     private static SslProtocols Protocols(TlsPolicy policy) => policy.Protocols == SslProtocols.None ? _protocols : policy.Protocols;
 
-    private static Refusal? Authenticate(Connection connection, Verdict verdict, bool acceptsUnnamed, Action<SslStream> authenticate)
+    private Refusal? Authenticate(Connection connection, Verdict verdict, bool acceptsUnnamed, Action<SslStream> authenticate)
     {
         SslStream stream = connection.BeginTls();
         Refusal? failure = Attempt(() => authenticate(stream));
@@ -114,6 +114,9 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
         List<string> names = NamesOf(stream.RemoteCertificate);
         connection.PeerNames = names.Count == 0 && acceptsUnnamed ? null : names;
         connection.PeerSubject = stream.RemoteCertificate?.Subject;
+        CertificateMonitor.Admission admission = verdict.Admission!;
+        connection.Disposed = () => options.CertificateMonitor.Remove(admission);
+        options.CertificateMonitor.Add(admission, connection.Close);
         return null;
     }
 
@@ -183,10 +186,14 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
     {
         public string? Reason { get; private set; } = "its certificate was not verified";
 
+        public CertificateMonitor.Admission? Admission { get; private set; }
+
         public bool Judge(object sender, X509Certificate? certificate, X509Chain? chain, SslPolicyErrors errors)
         {
             Reason = CertificateChecks.Distrust(certificate, chain, source.TrustsAnybody ? SslPolicyErrors.None : errors)
                 ?? source.Policy.Refuses?.Invoke(new TlsPeer(chain!, address, wasDialed));
+            if (Reason is null)
+                Admission = new CertificateMonitor.Admission(chain!, wasDialed, needsAnchor: !source.TrustsAnybody);
             // On Linux, rejecting here would close the connection without a reason. So let the handshake finish, and then send only the reason.
             return true;
         }

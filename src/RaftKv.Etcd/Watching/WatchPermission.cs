@@ -1,0 +1,31 @@
+using Grpc.Core;
+using RaftKv.Etcd.Users;
+using RaftKv.Etcd.Wire;
+
+namespace RaftKv.Etcd.Watching;
+
+/// <summary>Checks that a watch may read its keys: when it is created, and again after users or roles have changed.</summary>
+internal sealed class WatchPermission(Access access, ServerCallContext context, WatchCreateRequest request)
+{
+    private readonly Access _access = access.Pin(context);
+    private object? _allowedAt;
+
+    /// <summary>Returns why the watch is denied, or null if it is allowed.</summary>
+    public string? FindDenial()
+    {
+        object version = _access.Version;
+        if (ReferenceEquals(version, _allowedAt))
+            return null;
+        try
+        {
+            _access.Require(context, Permission.Types.Type.Read, request.Key, request.RangeEnd);
+            _allowedAt = version;
+            return null;
+        }
+        catch (RpcException e)
+        {
+            // The format in which etcd's Go client prints errors.
+            return $"rpc error: code = {e.StatusCode} desc = {e.Status.Detail}";
+        }
+    }
+}

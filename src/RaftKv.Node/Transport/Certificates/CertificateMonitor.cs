@@ -1,0 +1,63 @@
+using System.Collections.Concurrent;
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftKv.Node.Transport;
+
+/// <summary>Closes open connections whose certificate authority is no longer trusted, or whose certificate has been revoked.</summary>
+/// <remarks>
+/// It does not repeat the whole verification. A failed DNS lookup or an unreadable file would then close all connections of a healthy cluster.
+/// </remarks>
+internal sealed class CertificateMonitor
+{
+    /// <summary>How often the owner calls <see cref="Check"/>.</summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentDictionary<Admission, Action<string>> _open = [];
+
+    /// <summary>Starts to monitor a connection.</summary>
+    /// <param name="admission">Why its peer was trusted.</param>
+    /// <param name="close">Closes the connection with a reason. It is called at most once, on any thread.</param>
+    public void Add(Admission admission, Action<string> close) => _open[admission] = close;
+
+    public void Remove(Admission admission) => _open.TryRemove(admission, out _);
+
+    /// <summary>Closes the connections that the current settings no longer admit.</summary>
+    /// <param name="accepting">The certificates that are trusted for incoming connections.</param>
+    /// <param name="dialing">The certificates that are trusted for outgoing connections.</param>
+    /// <param name="policy">Knows the revoked certificates.</param>
+    public void Check(X509Certificate2Collection accepting, X509Certificate2Collection dialing, TlsPolicy policy)
+    {
+        Admission[] open = [.. _open.Keys];
+        foreach (Admission admission in open.Where(one => one.Anchor is { } anchor && !Contains(one.WasDialed ? dialing : accepting, anchor)))
+            Close(admission, "its certificate authority is no longer trusted");
+        // This comes last, because it throws if the revocation list is unreadable.
+        foreach (string serial in policy.FindRevoked?.Invoke(open.SelectMany(static one => one.Serials).Distinct()) ?? [])
+        {
+            foreach (Admission admission in open.Where(one => one.Serials.Contains(serial)))
+                Close(admission, $"certificate serial {serial} revoked");
+        }
+    }
+
+    private void Close(Admission admission, string reason)
+    {
+        if (_open.TryRemove(admission, out Action<string>? close))
+            close(reason);
+    }
+
+    private static bool Contains(X509Certificate2Collection trusted, byte[] certificate) =>
+        trusted.Any(one => one.RawDataMemory.Span.SequenceEqual(certificate));
+
+    /// <summary>What the verification of one connection relied on. It copies from the chain, which is disposed of after the handshake.</summary>
+    internal sealed class Admission(X509Chain chain, bool wasDialed, bool needsAnchor)
+    {
+        public bool WasDialed => wasDialed;
+
+        /// <summary>The trusted certificate at which the chain was accepted, or null if any issuer is accepted.</summary>
+        public byte[]? Anchor { get; } = chain.ChainElements.Select(static element => element.Certificate.RawData)
+            .FirstOrDefault(certificate => needsAnchor && Contains(chain.ChainPolicy.CustomTrustStore, certificate));
+
+        /// <summary>The serial numbers that a revocation list can name: all but the root's.</summary>
+        public string[] Serials { get; } =
+            [.. chain.ChainElements.Take(Math.Max(1, chain.ChainElements.Count - 1)).Select(static element => element.Certificate.SerialNumber)];
+    }
+}
