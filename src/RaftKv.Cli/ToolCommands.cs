@@ -42,7 +42,7 @@ internal static class ToolCommands
             Command command = parsed.CommandResult.Command;
             around.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
                 ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static one => one.Name))}."
-                : UrlText.Redact(parsed.Errors[0].Message));
+                : ArgumentCheck.StraySecret(parsed) ?? UrlText.Redact(parsed.Errors[0].Message));
             return Misused;
         }
         try

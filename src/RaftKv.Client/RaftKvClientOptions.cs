@@ -80,10 +80,11 @@ public sealed class RaftKvClientOptions
             yield return "CertificateFile and KeyFile must be given together.";
         if ((User is null) != (Password is null))
             yield return "User and Password must be given together.";
-        foreach (string? file in (string?[])[TrustedCaFile, CertificateFile, KeyFile])
+        (string, string?)[] files = [(nameof(TrustedCaFile), TrustedCaFile), (nameof(CertificateFile), CertificateFile), (nameof(KeyFile), KeyFile)];
+        foreach ((string name, string? file) in files)
         {
-            if (file is not null && !File.Exists(file))
-                yield return $"The file '{file}' does not exist.";
+            if (SecretFile.Mistake(name, file) is { } mistake)
+                yield return mistake;
         }
         if (RequestTimeout <= TimeSpan.Zero || RequestTimeout > TimeSpan.FromDays(1))
             yield return $"RequestTimeout is {RequestTimeout}, but must be above 0 and at most a day.";
@@ -104,13 +105,16 @@ public sealed class RaftKvClientOptions
         List<string> mistakes = [.. Mistakes()];
         List<Uri> addresses = [];
         string scheme = TrustedCaFile is null && CertificateFile is null ? "http" : "https";
-        foreach (string part in EndPoints.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
+        // A password may contain commas, so everything up to the last @ is one part, of which only the end is shown.
+        int at = EndPoints.LastIndexOf('@') + 1;
+        IEnumerable<string> parts = EndPoints[at..].Split(',').Select((part, index) => (index == 0 ? EndPoints[..at] + part : part).Trim());
+        foreach (string part in parts.Where(part => part.Length > 0))
         {
             string whole = part.Contains("://", StringComparison.Ordinal) ? part : $"{scheme}://{part}";
             if (!Uri.TryCreate(whole, UriKind.Absolute, out Uri? address) || address.Scheme is not ("http" or "https")
                 || address.Host.Length == 0 || address.PathAndQuery != "/" || address.UserInfo.Length > 0 || IsMisread(whole, address))
                 mistakes.Add(
-                    $"The endpoint '{part[(part.LastIndexOf('@') + 1)..]}' is not a valid address. "
+                    $"The endpoint '{part[(part.LastIndexOf('@') + 1)..].Split('=')[0]}' is not a valid address. "
                     + "Write host:port, http://host:port or https://host:port.");
             else
                 addresses.Add(HasPort(whole) ? address : new UriBuilder(address) { Port = 2379 }.Uri);

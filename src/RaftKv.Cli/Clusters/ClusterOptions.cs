@@ -95,7 +95,7 @@ internal sealed class ClusterOptions
         ?? VariableOf(_secret) ?? SecretIn(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
 
     private static string? SecretIn(string? file) => file is null ? null
-        : File.ReadAllText(file) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
+        : File.ReadAllText(SecretFile.Require("--secret-file", file)) is var secret && secret.TrimEnd('\r', '\n').Length > 0 ? secret
         : throw new IOException($"{file} is empty, but must contain the members' SharedSecret.");
 
     private static PemCertificateSource? Certificates(EtcdCredentials files) => files switch
@@ -113,7 +113,8 @@ internal sealed class ClusterOptions
             ? FormattableString.Invariant($"{url.Host}:{url.Port}")
             : peer[(peer.IndexOf('=', StringComparison.Ordinal) + 1)..].Trim();
         return AddressText.Parse(place)
-            ?? throw new IOException($"'{peer}' in --peers is not a valid member address; write host:port. For servers, use --endpoints.");
+            ?? throw new IOException(
+                $"'{peer[(peer.LastIndexOf('@') + 1)..]}' in --peers is not a valid member address; write host:port. For servers, use --endpoints.");
     }
 
     private static Uri? UrlOf(string peer) => Uri.TryCreate(peer, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https" ? url : null;

@@ -59,6 +59,8 @@ internal sealed class ServerOptions(IDictionary variables)
             .. (Read(parsed, _endpoints) ?? DefaultEndpoint).Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
                 .Select(endpoint => endpoint.Contains("://", StringComparison.Ordinal) ? endpoint : $"{scheme}://{endpoint}"),
         ];
+        // The URLs appear in the output. A password in a URL is not used; it belongs in --user.
+        urls = [.. urls.Select(UrlText.RedactOne)];
         return urls.Length > 0 && urls.All(url => Uri.TryCreate(url, UriKind.Absolute, out Uri? place) && place.Scheme is "http" or "https")
             ? urls
             : throw new IOException("--endpoints takes host:port, http://host:port or https://host:port, separated by commas.");

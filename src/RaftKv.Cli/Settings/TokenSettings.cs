@@ -10,16 +10,17 @@ internal static class TokenSettings
     /// <returns>The options; null for simple tokens.</returns>
     public static JwtOptions? Read(string text)
     {
+        // The messages do not quote the text, because users mistake this flag for a token or paste a key into it.
         string[] parts = text.Split(',');
         if (parts is ["simple" or ""])
             return null;
         if (parts[0] != "jwt")
-            throw new SettingsException($"unknown token provider \"{parts[0]}\": --auth-token is simple or jwt");
+            throw new SettingsException("unknown token provider: --auth-token is simple or jwt");
         Dictionary<string, string> options = [];
         foreach (string[] option in parts.Skip(1).Select(part => part.Split('=', 2)))
         {
             if (option.Length < 2 || !Known.Contains(option[0]))
-                throw new SettingsException($"--auth-token has the unknown option \"{option[0]}\"; the options are {string.Join(", ", Known)}");
+                throw new SettingsException($"--auth-token has an unknown option; the options are {string.Join(", ", Known)}");
             options[option[0]] = option[1];
         }
         return new JwtOptions

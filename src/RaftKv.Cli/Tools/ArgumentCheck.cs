@@ -10,6 +10,8 @@ internal static class ArgumentCheck
 {
     private static readonly string[] Paths = ["--data-dir", "--wal-dir", "--output", "--file", "file"];
 
+    private static readonly string[] Secrets = ["--secret", "--secret-file", "--user", "--key"];
+
     // Negative numbers, a lone dash, PEM blocks and YAML documents are values.
     private static readonly Regex OptionName = new(@"^(--?[A-Za-z][\w.-]*)(=|:|\z)");
 
@@ -50,6 +52,13 @@ internal static class ArgumentCheck
             .Select(symbol => parsed.GetResult(symbol) is { Tokens: [.., var path] } ? Mistake(symbol.Name, path.Value) : null)
             .FirstOrDefault(mistake => mistake is not null);
     }
+
+    /// <summary>Reports a surplus argument without quoting it if the command line has a secret, of which it may be a part.</summary>
+    /// <returns>The message, or null if there is no such argument.</returns>
+    public static string? StraySecret(ParseResult parsed) =>
+        parsed.UnmatchedTokens.Count > 0 && parsed.Tokens.FirstOrDefault(token => Secrets.Contains(token.Value)) is { } option
+            ? $"{NameOf(parsed.CommandResult)} has too many arguments. If the value of {option.Value} contains spaces, put it in quotes."
+            : null;
 
     private static string NameOf(CommandResult command) =>
         command.Parent is CommandResult parent ? $"{NameOf(parent)} {command.Command.Name}" : "raftkv";

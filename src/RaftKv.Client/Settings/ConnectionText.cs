@@ -9,6 +9,9 @@ internal static class ConnectionText
     private const string Scheme = "etcd://";
     private const string Tls = "tls";
 
+    private const string Unquoted = "An option after the '?' is unknown or invalid. It is not shown, as it may be part of a password. "
+        + "Percent-encode the special characters of a password, as in %3F for '?' and %26 for '&'.";
+
     /// <summary>
     /// If <c>EndPoints</c> is a connection string, returns a copy of the options with its settings. Otherwise returns the options unchanged.
     /// </summary>
@@ -34,11 +37,14 @@ internal static class ConnectionText
             if (name.Equals(Tls, StringComparison.OrdinalIgnoreCase))
                 scheme = (ValueText.Switch(value) ?? throw Mistake("'tls' after the '?' must be true or false.")) ? "https://" : "http://";
             else if (OptionReader.Set(read, name, value) is { } mistake)
-                throw Mistake($"'{name}' after the '?' {mistake}");
+                throw Mistake(MayHoldPassword(query) ? Unquoted : $"'{name}' after the '?' {mistake}");
         }
         read.EndPoints = string.Join(',', address.TrimEnd('/').Split(',').Select(endPoint => scheme + endPoint.Trim()));
         return read;
     }
+
+    private static bool MayHoldPassword(string query) =>
+        query.Contains('@', StringComparison.Ordinal) || query.Contains("Password=", StringComparison.OrdinalIgnoreCase);
 
     // Splits a text around the character at an index. With a negative index, the whole text is the first part.
     private static (string Before, string After) Part(string text, int at) => at < 0 ? (text, "") : (text[..at], text[(at + 1)..]);

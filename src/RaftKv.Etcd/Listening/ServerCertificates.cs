@@ -32,6 +32,10 @@ internal sealed class ServerCertificates
     public ServerCertificates(EtcdTls files, TimeProvider time, ILogger logger)
     {
         (_files, _time, _logger) = (files, time, logger);
+        SecretFile.Require("The certificate file", files.CertificateFile);
+        SecretFile.Require("The key file", files.KeyFile);
+        if (files.TrustedRootsFile is { } roots)
+            SecretFile.Require("The file of trusted roots", roots);
         _seen = Look();
         _current = Read();
     }

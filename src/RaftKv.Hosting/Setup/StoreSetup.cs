@@ -219,6 +219,11 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             _mistakes.Add($"{string.Join(" and ", missing)} is missing: TLS needs the certificate, its key and the trusted roots.");
             return null;
         }
+        if (files.Select(file => SecretFile.Mistake(Key(file.Name), file.Path, contentRoot)).OfType<string>().ToArray() is [_, ..] absent)
+        {
+            _mistakes.AddRange(absent);
+            return null;
+        }
         try
         {
             return new PemCertificateSource(

@@ -198,7 +198,7 @@ internal sealed class ConfigFile
         if (text.Length == 0 && name != "initial-cluster")
             return;
         if (_values.Set(flag, text) is { } mistake)
-            throw new SettingsException($"{_path}: invalid value \"{text}\" for {name}: {mistake}");
+            throw new SettingsException($"{_path}: invalid value \"{UrlText.Redact(text)}\" for {name}: {mistake}");
     }
 
     private static bool IsNull(Scalar value) => value is { Style: ScalarStyle.Plain, Value: "" or "~" or "null" or "Null" or "NULL" };

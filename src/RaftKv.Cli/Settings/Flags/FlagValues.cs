@@ -43,7 +43,7 @@ internal sealed class FlagValues
             FlagKind.Number when GoValues.Number(value) is null => "parse error; write a whole number without a unit",
             FlagKind.Duration when GoValues.Duration(value) is null => "parse error; write a duration such as 500ms, 30s or 24h",
             FlagKind.Choice when !flag.Choices.Contains(value) => $"invalid value; write {string.Join(" or ", flag.Choices)}",
-            FlagKind.Urls => UrlList.Mistake(value),
+            FlagKind.Urls => UrlList.Mistake(value) is { } wrong ? UrlText.Redact(wrong) : null,
             _ => null,
         };
         if (mistake is null)

@@ -58,7 +58,7 @@ internal static class SettingsReader
             {
                 throw new UsageException(flag.Kind == FlagKind.Switch
                     ? $"invalid boolean value \"{value}\" for -{parts[0]}: {mistake}"
-                    : $"invalid value \"{value}\" for flag -{parts[0]}: {mistake}");
+                    : $"invalid value \"{UrlText.Redact(value)}\" for flag -{parts[0]}: {mistake}");
             }
         }
         return [];
@@ -88,7 +88,7 @@ internal static class SettingsReader
             }
             else if (values.Set(flag, value) is { } mistake)
             {
-                throw new SettingsException($"invalid value \"{value}\" for {name}: {mistake}");
+                throw new SettingsException($"invalid value \"{UrlText.Redact(value)}\" for {name}: {mistake}");
             }
         }
     }

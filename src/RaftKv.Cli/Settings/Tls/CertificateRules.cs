@@ -57,7 +57,7 @@ internal sealed class CertificateRules
             return null;
         try
         {
-            byte[] list = File.ReadAllBytes(_revocationsFile);
+            byte[] list = File.ReadAllBytes(SecretFile.Require("The certificate revocation list", _revocationsFile));
             return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var at
                 ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(at)), out _)
                 : CertificateRevocationListBuilder.Load(list, out _);

@@ -37,6 +37,11 @@ public sealed class PemCertificateSource : ICertificateSource
         (_certificatePath, _keyPath, _rootsPath) = (certificatePath, keyPath, rootsPath);
         _time = time ?? TimeProvider.System;
         _logger = logger ?? NullLogger.Instance;
+        if ((SecretFile.Mistake("The certificate file", certificatePath) ?? SecretFile.Mistake("The key file", keyPath)
+            ?? SecretFile.Mistake("The file of trusted roots", rootsPath)) is { } mistake)
+        {
+            throw new RaftKvException(mistake, WriteOutcome.NotApplied) { Error = RaftKvError.InvalidOptions };
+        }
         try
         {
             _seen = Look();

@@ -1,0 +1,32 @@
+namespace RaftKv;
+
+/// <summary>
+/// Checks a setting that names a file with a key, a certificate or a secret. Users paste the file's content into such settings, and the error of a
+/// failed read would print it.
+/// </summary>
+internal static class SecretFile
+{
+    private const int LengthMax = 260;
+
+    private static readonly string[] Extensions = [".pem", ".key", ".crt", ".cer", ".crl", ".pub", ".txt"];
+
+    /// <summary>Returns a sentence if the setting names no file, otherwise null. It includes the value only if that is evidently a path.</summary>
+    /// <param name="setting">The name of the setting.</param>
+    /// <param name="path">Its value, as the user wrote it. Null is accepted.</param>
+    /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
+    public static string? Mistake(string setting, string? path, string root = "") =>
+        path is null || File.Exists(Path.Combine(root, path)) ? null
+        : IsEvidentlyPath(path, root) ? $"{setting} is '{path}', but that file does not exist or is not accessible."
+        : $"{setting} is not the path of an existing file. Write the file's path, not its content. The value is not shown, as it may be a secret.";
+
+    /// <summary>Returns the path if it names a file.</summary>
+    /// <exception cref="FileNotFoundException">It names no file.</exception>
+    public static string Require(string setting, string path) =>
+        Mistake(setting, path) is { } mistake ? throw new FileNotFoundException(mistake) : path;
+
+    // Base64 contains slashes and may begin with one, so a folder counts only if it exists and is not the root.
+    private static bool IsEvidentlyPath(string path, string root) =>
+        path.Length <= LengthMax && !path.Any(char.IsControl) && !path.Contains("-----", StringComparison.Ordinal)
+        && (Extensions.Contains(Path.GetExtension(path), StringComparer.OrdinalIgnoreCase)
+            || (Path.GetDirectoryName(path) is { } folder && folder.Trim('/', '\\').Length > 0 && Directory.Exists(Path.Combine(root, folder))));
+}
