@@ -46,6 +46,8 @@ internal static class EtcdStatus
         new(StatusCode.InvalidArgument, "etcdserver: authentication failed, invalid user ID or password");
     public static readonly Status PasswordForNone =
         new(StatusCode.Unknown, "auth: authentication failed, password was given for no password user");
+    public static readonly Status HashNotBase64 =
+        new(StatusCode.InvalidArgument, "etcdserver: hashedPassword is not base64; encode the bcrypt hash in base64, or set password instead");
     public static readonly Status InvalidAuthManagement = new(StatusCode.InvalidArgument, "etcdserver: invalid auth management");
     public static readonly Status AuthRevisionOld = new(StatusCode.InvalidArgument, "etcdserver: revision of auth store is old");
     public static readonly Status InvalidToken = new(StatusCode.Unauthenticated, "etcdserver: invalid auth token");
@@ -83,10 +85,6 @@ internal static class EtcdStatus
 
     /// <summary>The exception that ends a call with a status.</summary>
     public static RpcException Error(this Status status) => new(status, status.Detail);
-
-    /// <summary>Rejects a feature that this server does not implement.</summary>
-    public static RpcException NotOffered(string what) =>
-        new Status(StatusCode.Unimplemented, $"etcdserver: {what} is not implemented").Error();
 
     /// <summary>Refuses a message that is larger than any request may be.</summary>
     public static RpcException MessageTooLarge(long bytes, int bytesMax) =>

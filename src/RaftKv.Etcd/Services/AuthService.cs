@@ -129,7 +129,7 @@ internal sealed class AuthService(AuthStore auth, SignIn signIn, Headers headers
     private async Task<ByteString> HashAsync(string password, string hashed)
     {
         if (hashed.Length > 0)
-            return ByteString.FromBase64(hashed);
+            return AuthChanges.DecodeHash(hashed);
         int cost = options.Value.PasswordCost;
         return ByteString.CopyFromUtf8(await Task.Run(() => BCrypt.Net.BCrypt.HashPassword(password, cost)).ConfigureAwait(false));
     }

@@ -64,7 +64,7 @@ internal static class UserReplay
     private static ByteString Hash(string password, string hashed, LogPosition at)
     {
         if (hashed.Length > 0)
-            return ByteString.FromBase64(hashed);
+            return AuthChanges.DecodeHash(hashed);
         byte[] seed = SHA256.HashData(Encoding.UTF8.GetBytes($"{at.Term} {at.Index} {password}"));
         string salt = string.Concat(seed.Take(SaltLetters).Select(letter => Letters[letter % Letters.Length]));
         return ByteString.CopyFromUtf8(BCrypt.Net.BCrypt.HashPassword(password, $"$2a${PasswordCost}${salt}"));

@@ -51,6 +51,15 @@ internal static class AuthChanges
         });
     }
 
+    /// <summary>Decodes the <c>hashedPassword</c> of a request.</summary>
+    public static ByteString DecodeHash(string hashed)
+    {
+        byte[] hash = new byte[hashed.Length];
+        return Convert.TryFromBase64String(hashed, hash, out int length)
+            ? ByteString.CopyFrom(hash, 0, length)
+            : throw EtcdStatus.HashNotBase64.Error();
+    }
+
     public static void DeleteUser(AuthData data, string name)
     {
         RequireNotRoot(data, name);

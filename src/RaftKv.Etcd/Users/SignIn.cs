@@ -19,8 +19,21 @@ internal sealed class SignIn(AuthStore auth, ITokens tokens)
             throw EtcdStatus.PasswordForNone.Error();
         string hash = user.Password.ToStringUtf8();
         // bcrypt is slow by design, so it runs in a separate task.
-        if (!await Task.Run(() => BCrypt.Net.BCrypt.Verify(password, hash), cancellationToken).ConfigureAwait(false))
+        if (!await Task.Run(() => Matches(password, hash), cancellationToken).ConfigureAwait(false))
             throw EtcdStatus.AuthFailed.Error();
         return tokens.Issue(data, name);
+    }
+
+    private static bool Matches(string password, string hash)
+    {
+        try
+        {
+            return BCrypt.Net.BCrypt.Verify(password, hash);
+        }
+        catch (Exception e) when (e is BCrypt.Net.SaltParseException or ArgumentException or FormatException or IndexOutOfRangeException)
+        {
+            // A client may store any bytes as hashedPassword. As in etcd, no password matches what is not a bcrypt hash.
+            return false;
+        }
     }
 }
