@@ -48,6 +48,7 @@ spec:
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
       topologySpreadConstraints:
+        - { maxSkew: 1, topologyKey: topology.kubernetes.io/zone, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: orders } } }
         - { maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: ScheduleAnyway, labelSelector: { matchLabels: { app: orders } } }
       containers:
         - name: orders
@@ -58,6 +59,8 @@ spec:
             # Clear the value that .NET's images set. Otherwise port 8080 is opened twice.
             - { name: ASPNETCORE_HTTP_PORTS, value: "" }
             - { name: RaftKv__Peers, value: "orders-peers:7001" }
+            # Empty, and so ignored, unless the cluster copies the node's zone label to its pods.
+            - { name: RaftKv__Zone, valueFrom: { fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" } } }
             # Set this to "false" once the cluster exists, so that replicas which cannot see it never bootstrap an empty one.
             - { name: RaftKv__MayFound, value: "true" }
             - { name: RaftKv__DataDirectory, value: /data/raftkv }

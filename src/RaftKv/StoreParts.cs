@@ -57,7 +57,7 @@ internal sealed class StoreParts
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         Objects = new ObjectHub(HostObjects());
         ObjectOperations = new ObjectOperations(Objects);
-        Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms);
+        Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
         node.ReceiveDatagrams(RouteDatagram);
         node.Opened = () =>
         {

@@ -28,7 +28,7 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
             MemberView view = own is not null
                 ? Describe(own, entry)
                 : new MemberView(entry.Address ?? "") { Failure = there?.Failure ?? Missing(there) };
-            views.Add(view with { Info = Describe(entry), Lag = entry.Lag });
+            views.Add(view with { Info = Describe(entry) with { Zone = own?.Status!.Zone }, Lag = entry.Lag });
         }
         // Also list nodes that respond but are not members. Omit unreachable addresses that belong to no member, because they may just be unused.
         views.AddRange(answers.Where(answer => answer.Status is { } status && entries.All(entry => entry.Member != status.Member))
@@ -36,8 +36,14 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
         return views.Count > 0 ? views : [.. answers.Select(answer => new MemberView(answer.Address) { Failure = answer.Failure })];
     }
 
-    public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken) =>
-        [.. (await ChooseAsync(cancellationToken).ConfigureAwait(false)).Status!.Members.Select(Describe)];
+    public async Task<IReadOnlyList<ListedMember>> ListMembersAsync(CancellationToken cancellationToken)
+    {
+        MemberStatus status = (await ChooseAsync(cancellationToken).ConfigureAwait(false)).Status!;
+        // Each member knows only its own zone. Asking all of them waits for unreachable ones, so do that only in a cluster that has zones.
+        return status.Zone is null
+            ? [.. status.Members.Select(Describe)]
+            : [.. (await SurveyAsync(cancellationToken).ConfigureAwait(false)).Select(view => view.Info).OfType<ListedMember>()];
+    }
 
     public Task<string> GetFactsAsync(MemberView member, bool withHashes, CancellationToken cancellationToken) =>
         _answered[member.Id].CollectFactsAsync(withHashes, cancellationToken);

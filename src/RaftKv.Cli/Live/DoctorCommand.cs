@@ -63,7 +63,7 @@ internal static class DoctorCommand
             { AgeSeconds: { } age } => $"The last good backup is {Span(TimeSpan.FromSeconds(age))} old.",
             _ => "There is no backup yet.",
         };
-        foreach (string line in ObjectChecks.Summarize(facts))
+        foreach (string line in ZoneChecks.Summarize(facts).Concat(ObjectChecks.Summarize(facts)))
             yield return line;
         foreach (Finding finding in findings)
             yield return $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}";

@@ -41,7 +41,7 @@ internal static class MemberCommands
             if (format == "json")
                 output.Write(format, new JsonObject { ["members"] = new JsonArray(rows) });
             else
-                output.Table(rows, ["address", "kind", "id", "name"]);
+                output.Table(rows, ["address", "kind", "id", "name", "zone"]);
         });
 
     private static Command Add(ToolOutput output, ClusterOptions options)
@@ -141,7 +141,14 @@ internal static class MemberCommands
     }
 
     private static JsonObject Describe(ListedMember member) =>
-        new() { ["id"] = member.Name, ["name"] = member.ServerName, ["address"] = member.Address ?? "", ["kind"] = member.KindText };
+        new()
+        {
+            ["id"] = member.Name,
+            ["name"] = member.ServerName,
+            ["address"] = member.Address ?? "",
+            ["kind"] = member.KindText,
+            ["zone"] = member.Zone,
+        };
 
     private static string Leaves(ListedMember member) => $"Member {member} will be removed permanently, and its data cannot be used afterward.";
 

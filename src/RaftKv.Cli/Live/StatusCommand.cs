@@ -12,7 +12,7 @@ internal static class StatusCommand
 {
     private const double Mebibyte = 1024 * 1024;
 
-    private static readonly string[] Columns = ["address", "role", "revision", "lag", "term", "MiB", "id", "name", "errors"];
+    private static readonly string[] Columns = ["address", "role", "revision", "lag", "term", "MiB", "id", "name", "zone", "errors"];
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(0.25);
 
     public static Command Create(ToolOutput output, ClusterOptions options)
@@ -108,6 +108,7 @@ internal static class StatusCommand
             ["name"] = member.Info?.ServerName,
             ["address"] = member.Address.Length > 0 ? member.Address : member.Info?.Address ?? "",
             ["kind"] = member.Info?.KindText,
+            ["zone"] = member.Info?.Zone,
             ["role"] = member.Failure is null ? member.Role : "unreachable",
             ["ready"] = member.IsReady,
             ["lag"] = member.Lag,

@@ -66,6 +66,8 @@ internal sealed class MemberAnswer
 
     public required string? Host { get; init; }
 
+    public required string? Zone { get; init; }
+
     public required string Role { get; init; }
 
     public required string? Address { get; init; }

@@ -64,6 +64,7 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
             IsSelf = isSelf,
             MayLead = isActive && member.Kind == MemberKind.Voter && status.Leader is { } leader && leader != id,
             Host = own?.Host,
+            Zone = own?.Zone,
             Role = char.ToUpperInvariant(role[0]) + role[1..],
             Address = member.Address,
             IsActive = isActive,

@@ -90,7 +90,7 @@ function describe(member) {
     const known = (value, text) => value === undefined ? null : text(value);
     return [
         noted(element("b", {}, member.name + (member.isSelf ? " (this one)" : "")), member.address),
-        member.role,
+        member.zone ? noted(member.role, `zone ${member.zone}`) : member.role,
         element("span", { class: `state ${member.isActive ? "good" : "bad"}` }, member.isActive ? "active" : "unreachable"),
         known(member.lag, lag => lag === 0 ? "none" : `${count(lag)} ${lag === 1 ? "entry" : "entries"}`),
         known(member.directoryBytes, bytes => noted(size(bytes), `${size(member.freeBytes)} free`)),

@@ -12,7 +12,7 @@ internal static class Diagnosis
     public static IReadOnlyList<Finding> Of(ClusterFacts facts, ClusterFacts? earlier) =>
     [
         .. AvailabilityChecks.Run(facts, earlier).Concat(StorageChecks.Run(facts)).Concat(MaintenanceChecks.Run(facts))
-            .Concat(ObjectChecks.Run(facts)).OrderBy(static finding => !finding.IsCritical),
+            .Concat(ObjectChecks.Run(facts)).Concat(ZoneChecks.Run(facts)).OrderBy(static finding => !finding.IsCritical),
     ];
 
     /// <summary>Whether the absence of findings proves that the cluster is healthy. If not, the caller needs another sample.</summary>

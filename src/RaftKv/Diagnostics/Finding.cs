@@ -25,4 +25,5 @@ internal static class Checks
     public const string Certificate = "certificate";
     public const string Backup = "backup";
     public const string Object = "object";
+    public const string Zone = "zone";
 }

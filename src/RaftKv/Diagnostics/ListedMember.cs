@@ -20,6 +20,10 @@ internal sealed record ListedMember(long Id, string Name, bool Votes, string? Ad
     [JsonIgnore]
     public string ServerName { get; private init; } = "";
 
+    /// <summary>The zone that the member reports. Null if it has none, or was not asked.</summary>
+    [JsonIgnore]
+    public string? Zone { get; init; }
+
     [JsonIgnore]
     public string KindText => Kind switch
     {

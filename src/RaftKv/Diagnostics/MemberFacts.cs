@@ -11,6 +11,8 @@ internal sealed class MemberFacts
     /// <summary>The name of the member's machine or pod.</summary>
     public string Host { get; set; } = "";
 
+    public string? Zone { get; set; }
+
     public int Process { get; set; }
 
     /// <summary>The member's current time, against which certificate expiry is checked.</summary>

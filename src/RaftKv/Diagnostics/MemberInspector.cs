@@ -35,6 +35,7 @@ internal sealed class MemberInspector(
         {
             Id = status.NodeId.Value,
             Host = Environment.MachineName,
+            Zone = options.Zone,
             Process = Environment.ProcessId,
             Time = TimeProvider.System.GetUtcNow(),
             Term = status.Raft.Term.Value,

@@ -12,6 +12,9 @@ public sealed record MemberStatus
     /// <summary>The member's ID.</summary>
     public required long Member { get; init; }
 
+    /// <inheritdoc cref="KeyValueStoreOptions.Zone"/>
+    public string? Zone { get; init; }
+
     /// <inheritdoc cref="KeyValueStoreStatus.Role"/>
     public required Role Role { get; init; }
 

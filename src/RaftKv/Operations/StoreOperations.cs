@@ -18,6 +18,8 @@ public sealed class StoreOperations
     internal StoreOperations(string clusterId, Func<KeyValueStoreStatus> status, Func<ClusterMembers> members, StoreAlarms alarms) =>
         (_clusterId, _status, _members, _alarms) = (clusterId, status, members, alarms);
 
+    internal string? Zone { get; init; }
+
     /// <summary>Returns the status of this member and its cluster. It is at most one tick old.</summary>
     public MemberStatus GetStatus()
     {
@@ -26,6 +28,7 @@ public sealed class StoreOperations
         {
             ClusterId = _clusterId,
             Member = status.NodeId.Value,
+            Zone = Zone,
             Role = status.Role,
             Term = status.Term.Value,
             Leader = status.Leader?.Value,

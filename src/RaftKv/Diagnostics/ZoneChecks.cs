@@ -1,0 +1,50 @@
+using static RaftKv.Diagnostics.FindingText;
+
+namespace RaftKv.Diagnostics;
+
+/// <summary>Checks how the voters are spread across zones. It considers the members that responded and have a zone.</summary>
+internal static class ZoneChecks
+{
+    /// <summary>Warns if one zone holds a quorum although a learner could take one of its votes to a zone with fewer voters.</summary>
+    public static IEnumerable<Finding> Run(ClusterFacts facts)
+    {
+        ILookup<string, ListedMember> voters = VotersByZone(facts);
+        // The zone of a voter that did not respond is unknown, so a move might make the placement worse.
+        if (ZoneWithQuorum(facts, voters) is not { } crowded || facts.Members.Any(member => member.Votes && facts.AnswerOf(member.Id) is null))
+            yield break;
+        ListedMember? learner = facts.Members.Where(member => !member.Votes && ZoneOf(facts, member) is not null)
+            .MinBy(member => voters[ZoneOf(facts, member)!].Count());
+        // With a difference of one, the move would only crowd the other zone.
+        if (learner is null || crowded.Count() - voters[ZoneOf(facts, learner)!].Count() < 2)
+            yield break;
+        string[] names = [.. crowded.Select(static member => member.Name)];
+        yield return new Finding(
+            Checks.Zone, IsCritical: false, names,
+            $"Zone {crowded.Key} holds a quorum ({Members(names)}), so its failure stops all writes. Member {learner.Name} in zone "
+            + $"{ZoneOf(facts, learner)} does not vote.",
+            facts.Answers.Any(static answer => answer.VotersWanted > 0)
+                ? $"The cluster moves a vote automatically once member {learner.Name} has been healthy for some minutes. If not, check its disk and "
+                    + "network."
+                : $"Run `raftkv member promote {learner.Name}`, and then `raftkv member demote {names[^1]}`.");
+    }
+
+    /// <summary>Describes the placement for the report, also if the members allow no better one. Empty if no voter has a zone.</summary>
+    public static IEnumerable<string> Summarize(ClusterFacts facts)
+    {
+        ILookup<string, ListedMember> voters = VotersByZone(facts);
+        if (voters.Count == 0)
+            yield break;
+        IEnumerable<string> zones =
+            voters.OrderBy(static zone => zone.Key, StringComparer.Ordinal).Select(static zone => $"{zone.Count()} in {zone.Key}");
+        yield return $"Voters by zone: {string.Join(", ", zones)}."
+            + (ZoneWithQuorum(facts, voters) is { } crowded ? $" The cluster does not tolerate the failure of zone {crowded.Key}." : "");
+    }
+
+    private static string? ZoneOf(ClusterFacts facts, ListedMember member) => facts.AnswerOf(member.Id)?.Zone;
+
+    private static ILookup<string, ListedMember> VotersByZone(ClusterFacts facts) =>
+        facts.Members.Where(member => member.Votes && ZoneOf(facts, member) is not null).ToLookup(member => ZoneOf(facts, member)!);
+
+    private static IGrouping<string, ListedMember>? ZoneWithQuorum(ClusterFacts facts, ILookup<string, ListedMember> voters) =>
+        voters.FirstOrDefault(zone => zone.Count() > facts.Members.Count(static member => member.Votes) / 2);
+}
