@@ -16,7 +16,7 @@ namespace RaftKv.WebConsole.Tests;
 /// <summary>An application with a store of one member and a console at <c>/raftkv</c>.</summary>
 internal sealed class ConsoleHost : IAsyncDisposable
 {
-    /// <summary>A request with this header comes from a user whom the policy <c>Operators</c> accepts.</summary>
+    /// <summary>A request with this header comes from a user whom the policy <c>Operators</c> accepts. Its value is the name.</summary>
     public const string OperatorHeader = "X-Operator";
 
     private readonly TemporaryFolder _folder;
@@ -53,8 +53,8 @@ internal sealed class ConsoleHost : IAsyncDisposable
         WebApplication app = builder.Build();
         app.Use((context, next) =>
         {
-            if (context.Request.Headers.ContainsKey(OperatorHeader))
-                context.User = new ClaimsPrincipal(new ClaimsIdentity([new Claim("operator", "yes")], "test"));
+            if (context.Request.Headers.TryGetValue(OperatorHeader, out var name))
+                context.User = new ClaimsPrincipal(new ClaimsIdentity([new("operator", "yes"), new(ClaimTypes.Name, $"{name}")], "test"));
             return next(context);
         });
         app.MapRaftKvConsole("/raftkv", configure);

@@ -119,6 +119,29 @@ public sealed class DiagnosisTests
         Assert.Empty(Diagnosis.Of(facts, facts));
     }
 
+    [Theory]
+    [InlineData("aab", "c", true)]
+    [InlineData("aaa", "b", true)]
+    [InlineData("aaabc", "ab", true)]
+    [InlineData("aab", "", false)]
+    [InlineData("aab", "ab", false)]
+    [InlineData("abc", "d", false)]
+    [InlineData("aabbc", "d", false)]
+    [InlineData("a", "b", false)]
+    [InlineData("---", "a", false)]
+    [InlineData("aaa", "-", false)]
+    public void A_zone_with_a_quorum_is_reported_only_if_a_learner_could_spread_the_voters(string voters, string learners, bool isReported)
+    {
+        string zones = voters + learners;
+        ClusterFacts facts = new()
+        {
+            Members = [.. zones.Select((_, at) => new ListedMember(at + 1, $"{at + 1}", Votes: at < voters.Length))],
+            Answers = [.. zones.Select((zone, at) => new MemberFacts { Id = at + 1, Leader = 1, Zone = zone == '-' ? null : $"{zone}" })],
+        };
+
+        Assert.Equal(isReported ? [Checks.Zone] : [], Diagnosis.Of(facts, null).Select(finding => finding.Check));
+    }
+
     private static ClusterFacts Three(long committed, Action<MemberFacts>? changeThird = null)
     {
         ClusterFacts facts = new()

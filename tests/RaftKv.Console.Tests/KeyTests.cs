@@ -2,6 +2,9 @@ using System.Buffers.Text;
 using System.Net;
 using System.Text;
 using System.Text.Json.Nodes;
+using Microsoft.Extensions.DependencyInjection;
+using RaftKv.Hosting;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.WebConsole.Tests;
@@ -112,6 +115,25 @@ public sealed class KeyTests
         Assert.Equal(["5", "4", "3", "2", "1"], whole["items"]!.AsArray().Select(item => (string?)item!["value"]!["text"]));
         Assert.Equal(["5", "4", "3"], rest["items"]!.AsArray().Select(item => (string?)item!["value"]!["text"]));
         Assert.Equal((false, true), ((bool)whole["isCompacted"]!, (bool)rest["isCompacted"]!));
+    }
+
+    [Fact]
+    public async Task A_watch_ends_so_that_its_user_is_authorized_again_and_resumes_without_a_gap()
+    {
+        ManualTime time = new();
+        await using ConsoleHost host = await ConsoleHost.StartAsync(add: store => store.Services.AddSingleton<TimeProvider>(time)
+            .Configure<RaftKvOptions>(static options => options.TimeProvider = TimeProvider.System));
+        await host.Store.PutAsync("a/1", "earlier");
+        using StreamReader first = new(await host.Client.GetStreamAsync("api/watch?prefix=a/"));
+
+        time.Advance(TimeSpan.FromSeconds(30));
+        Assert.EndsWith("\nid: 2\n\n", await first.ReadToEndAsync(), StringComparison.Ordinal);
+
+        await host.Store.PutAsync("a/1", "meanwhile");
+        host.Client.DefaultRequestHeaders.Add("Last-Event-ID", "2");
+        using StreamReader second = new(await host.Client.GetStreamAsync("api/watch?prefix=a/"));
+        Assert.Equal(("id:", ""), (await second.ReadLineAsync(), await second.ReadLineAsync()));
+        Assert.Contains("meanwhile", await second.ReadLineAsync(), StringComparison.Ordinal);
     }
 
     [Fact]

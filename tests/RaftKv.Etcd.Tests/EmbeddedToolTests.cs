@@ -51,6 +51,33 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
+    public async Task The_tool_shows_zones_and_the_doctor_warns_until_its_advice_has_spread_the_voters()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { Zone = member => $"zone-{"aabc"[member - 1]}" }.StartAsync(3);
+        Assert.Matches("voter +3 +zone-b", await cluster.SucceedAsync("member", "list"));
+        Assert.Matches(" 3 +zone-b", await cluster.SucceedAsync("status", "--wait"));
+        await SaysAsync("Voters by zone: 2 in zone-a, 1 in zone-b. The cluster does not tolerate the failure of zone zone-a.");
+
+        IPEndPoint fourth = new(IPAddress.Loopback, TestServer.FreePort());
+        await cluster.SucceedAsync("member", "add", $"{fourth}", "--id=4", "--learner");
+        await cluster.OpenAsync(4, fourth);
+        await SaysAsync("Next step: Run `raftkv member promote 4`, and then `raftkv member demote 2`.");
+
+        await cluster.SucceedAsync("member", "promote", "4");
+        await cluster.SucceedAsync("status", "--voters=4");
+        await cluster.SucceedAsync("member", "demote", "2");
+        Assert.DoesNotContain("(zone)", await SaysAsync("Voters by zone: 1 in zone-a, 1 in zone-b, 1 in zone-c.\n"), StringComparison.Ordinal);
+
+        async Task<string> SaysAsync(string text)
+        {
+            string report = "";
+            await Until.True(
+                async () => (report = (await cluster.RunAsync("doctor", "--skip-hashes")).Output).Contains(text, StringComparison.Ordinal), text);
+            return report;
+        }
+    }
+
+    [Fact]
     public async Task A_member_without_quorum_serves_its_status_serializable_reads_and_a_snapshot()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(2);

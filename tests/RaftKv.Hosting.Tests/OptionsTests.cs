@@ -138,6 +138,23 @@ public sealed class OptionsTests
         Assert.Equal(said, Setup(pairs).FindMistakes()[0]);
     }
 
+    [Theory]
+    [InlineData("-----BEGIN PRIVATE KEY-----\nMIGHAgEAMBMG/a.key")]
+    [InlineData("LS0tLS1CRUdJTiBQUklWQVRF/IEtFWS0t")]
+    public void A_key_that_is_given_instead_of_its_path_is_not_printed(string key)
+    {
+        Dictionary<string, string?> pairs = new() { ["CertificateFile"] = "a.crt", ["CertificateKeyFile"] = key, ["TrustedRootsFile"] = key };
+
+        const string Hidden = " is not the path of an existing file. Write the file's path, not its content. The value is not shown, as it may be a "
+            + "secret.";
+        Assert.Equal(
+            [
+                "RaftKv:CertificateFile is 'a.crt', but that file does not exist or is not accessible.", $"RaftKv:CertificateKeyFile{Hidden}",
+                $"RaftKv:TrustedRootsFile{Hidden}",
+            ],
+            Setup(pairs).FindMistakes());
+    }
+
     private static StoreSetup Setup(Dictionary<string, string?> settings, string hostName = "elsewhere")
     {
         IConfiguration configuration = new ConfigurationBuilder()

@@ -31,12 +31,13 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         using CancellationTokenSource endOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(end.Token, expiry.Token);
         bool resumes = long.TryParse(context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sent);
-        if (!resumes || sent < store.Status.CompactedRevision || sent == long.MaxValue)
+        if (!resumes || sent < store.Status.CompactedRevision || sent is 0 or long.MaxValue)
             sent = store.Status.Revision;
         KeyRange range = KeyRange.Prefix(KeyEndpoints.BytesOf(context.Request, "prefix"));
         ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
-        IAsyncEnumerable<WatchBatch> changes =
-            store.WatchAsync(range, new WatchOptions { FromRevision = sent + 1, BatchBytesMax = BatchBytes }, endOrExpiry.Token);
+        // The revision is 0 until the store has opened.
+        WatchOptions options = new() { FromRevision = sent == 0 ? 0 : sent + 1, BatchBytesMax = BatchBytes };
+        IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, endOrExpiry.Token);
         context.Response.ContentType = "text/event-stream";
         try
         {

@@ -17,12 +17,12 @@ internal sealed class CertificateFolder : IDisposable
     private readonly X509Certificate2 _root;
     private int _issued;
 
-    public CertificateFolder()
+    public CertificateFolder(string authority = "etcd-ca")
     {
         Requires.Tls();
         _folder = Directory.CreateTempSubdirectory("raftkv-pki-");
         using RSA rootKey = RSA.Create(2048);
-        CertificateRequest request = new("CN=etcd-ca", rootKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
+        CertificateRequest request = new($"CN={authority}", rootKey, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, false));
         _root = request.CreateSelfSigned(Start, End);

@@ -27,6 +27,13 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public bool ServesOperators { get; init; } = true;
 
+    public string? PreviousSharedSecret { get; set; }
+
+    public Func<int, string>? Zone { get; init; }
+
+    /// <summary>The log of all members.</summary>
+    public LineLogger Log { get; } = new();
+
     public string AddressOf(int member) => _founders[new NodeId(member)].ToString()!;
 
     /// <summary>Founds the cluster. The tool is told of the first member only.</summary>
@@ -54,6 +61,9 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
             Members = founds ? _founders : [],
             JoinsExisting = !founds,
             SharedSecret = SharedSecret,
+            PreviousSharedSecret = PreviousSharedSecret,
+            Zone = Zone?.Invoke(member),
+            LoggerFactory = Log,
             Certificates = Certificates?.Invoke(member),
             ServesOperators = ServesOperators,
             LogSegmentBytes = 4 * 1024 * 1024,
