@@ -30,7 +30,7 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         OperatorResponse response;
         try
         {
-            response = request.Operation is OperatorRequest.Status or OperatorRequest.Diagnose
+            response = AuditTrail.IsStatusQuery(request.Operation) || request.Operation == OperatorRequest.Diagnose
                 ? Respond(request, connection, stopping)
                 : RespondAndAudit(request, connection, stopping);
         }

@@ -11,11 +11,13 @@ using RaftKv.Tests.Support;
 namespace RaftKv.WebConsole.Tests;
 
 /// <summary>Source: docs/operating/security.md, "Audit trail".</summary>
-public sealed class AuditTests
+public sealed class AuditTests : IDisposable
 {
     private static readonly (string, string) Alice = (ConsoleHost.OperatorHeader, "alice");
 
     private readonly LineLogger _trail = new();
+
+    public void Dispose() => _trail.Dispose();
 
     [Fact]
     public async Task Changes_and_downloads_are_recorded_with_their_user_key_and_result_but_never_a_value()

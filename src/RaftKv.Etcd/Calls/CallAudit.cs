@@ -54,9 +54,6 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
 
     private static bool IsOperatorAction(ServerCallContext context, object? request)
     {
-        // Monitoring polls these.
-        if (request is StatusRequest or MemberListRequest or FactsRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get })
-            return false;
         string method = context.Method;
         if (method.StartsWith(Keys, StringComparison.Ordinal))
             return request is CompactionRequest || context.Header(AuditEntry.ToolHeader) is not null;
@@ -65,7 +62,8 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
             if (method.StartsWith(service, StringComparison.Ordinal))
                 return false;
         }
-        return true;
+        return !AuditTrail.IsStatusQuery(method)
+            && request is not (MemberListRequest or FactsRequest or AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get });
     }
 
     private static AuditResult ResultOf(Status status) => status.StatusCode switch

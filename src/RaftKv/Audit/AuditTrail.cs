@@ -18,6 +18,9 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
     /// <summary>Whether entries with <see cref="AuditEntry.IsKeyWrite"/> are logged.</summary>
     public bool IncludesKeyWrites => _logger.IsEnabled(LogLevel.Debug);
 
+    /// <summary>Whether an action's name marks it as a status query. Tools poll those, so they are not recorded.</summary>
+    public static bool IsStatusQuery(string? action) => action?.EndsWith("status", StringComparison.OrdinalIgnoreCase) == true;
+
     /// <summary>Logs an action that has ended.</summary>
     /// <param name="entry">The action.</param>
     /// <param name="result">How it ended.</param>

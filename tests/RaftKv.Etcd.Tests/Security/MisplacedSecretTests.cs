@@ -1,7 +1,10 @@
 using System.Security.Cryptography;
+using Grpc.Core;
 using RaftKv.Client;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Etcd.Users;
+using RaftKv.Etcd.Wire.Stored;
+using RaftKv.Raft;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Security;
@@ -15,6 +18,7 @@ public sealed class MisplacedSecretTests
         [$"-----BEGIN EC PRIVATE KEY-----\n{Marker}/x+\n-----END EC PRIVATE KEY-----", $"/{Marker}/{new string('A', 300)}=", $"{Marker}.x"];
 
     [Fact]
+    [Long]
     public async Task A_server_does_not_print_a_key_that_is_given_instead_of_a_path()
     {
         using CertificateFolder files = new();
@@ -87,6 +91,23 @@ public sealed class MisplacedSecretTests
         JwtOptions options = new() { SignMethod = method, PrivateKeyFile = typeof(JwtSigner).Assembly.Location };
 
         Assert.Contains("such as RS256", Assert.Throws<CryptographicException>(() => new JwtSigner(options)).Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_takeover_rejects_a_logged_user_whose_hashed_password_is_not_base64_as_etcd_did()
+    {
+        using TemporaryFolder folder = new();
+        InternalRaftRequest request = new() { AuthUserAdd = new() { Name = "a", HashedPassword = "$2a$10$" } };
+        KeyValueStoreOptions options = new() { DataDirectory = folder.Path, LogSegmentBytes = 65536 };
+
+        // LogReplay skips an entry that fails with an RpcException.
+        RpcException rejected = Assert.Throws<RpcException>(() => StoreRecovery.Found(options, [], load =>
+        {
+            Takeover.UserReplay.TryRun(load, LogPosition.Zero, request);
+            return default;
+        }));
+
+        Assert.Equal(StatusCode.InvalidArgument, rejected.StatusCode);
     }
 
     [Fact]
