@@ -50,7 +50,8 @@ public static class WebConsoleExtensions
         RouteGroupBuilder console = endpoints.MapGroup(pattern);
         string[] marked =
             [.. services.GetServices<ConfidentialPrefix>().Where(keys => keys.StoreKey == options.StoreKey).Select(static keys => keys.Prefix)];
-        ConsoleGate gate = new(options, new HiddenKeys(store, marked), new ConsoleAudit(store.CreateAuditTrail(services.GetService<ILoggerFactory>())));
+        ConsoleAudit audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
+        ConsoleGate gate = new(options, new HiddenKeys(store, marked), audit);
         console.WithMetadata(gate);
         lifetime.ApplicationStarted.Register(() =>
         {

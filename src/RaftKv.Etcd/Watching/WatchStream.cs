@@ -127,6 +127,9 @@ internal sealed class WatchStream(
             // Read one ahead, because the last write must flush.
             next = null;
             bool isLast = count == NewsPerTurn || !memory.TryRead(_watches, out next);
+            // A client that logs in again resumes from its last progress. Without this one, an idle watch might resume from a compacted revision.
+            if (denial is not null && news.Batch?.Events is [var first, ..])
+                await WriteAsync(new() { Header = Header(first.Revision - 1), WatchId = news.Id }, false, cancellationToken).ConfigureAwait(false);
             if (denial is not null || news.Batch is not { } batch)
             {
                 await WriteAsync(End(news, denial), isLast, cancellationToken).ConfigureAwait(false);

@@ -105,9 +105,7 @@ public sealed class WithdrawalTests
         await root.PutAsync("app/1", "after");
         await root.PutAsync(Encoding.UTF8.GetBytes($"app/election/{lease:x}"), Encoding.UTF8.GetBytes("after"), leased);
 
-        JsonNode end = JsonNode.Parse((await watch.ReadLineAsync())!)!["result"]!;
-        Assert.Equal((true, null), ((bool?)end["canceled"], end["events"]));
-        Assert.EndsWith(reason, (string?)end["cancel_reason"], StringComparison.Ordinal);
+        await RequireCanceledAsync(watch, reason);
         Assert.Contains(reason, await observer.ReadLineAsync(), StringComparison.Ordinal);
     }
 
@@ -121,7 +119,7 @@ public sealed class WithdrawalTests
         await using RaftKvClient root = await Accounts.EnableAsync(server);
         await root.PutAsync("app/1", "after");
 
-        Assert.Contains("user name is empty", await watch.ReadLineAsync(), StringComparison.Ordinal);
+        await RequireCanceledAsync(watch, "user name is empty");
     }
 
     [Fact]
@@ -139,6 +137,15 @@ public sealed class WithdrawalTests
         await root.PutAsync("app/1", "after");
 
         Assert.Contains(Seat.Base64("after"), await watch.ReadLineAsync(), StringComparison.Ordinal);
+    }
+
+    private static async Task RequireCanceledAsync(StreamReader watch, string reason)
+    {
+        JsonNode progress = JsonNode.Parse((await watch.ReadLineAsync())!)!["result"]!;
+        Assert.Null(progress["events"]);
+        JsonNode end = JsonNode.Parse((await watch.ReadLineAsync())!)!["result"]!;
+        Assert.Equal((true, null), ((bool?)end["canceled"], end["events"]));
+        Assert.EndsWith(reason, (string?)end["cancel_reason"], StringComparison.Ordinal);
     }
 
     private static async Task<HttpClient> SignInAsync(TestServer server)

@@ -7,8 +7,8 @@ namespace RaftKv.Node.Transport;
 
 /// <summary>Loads certificates from PEM files, and reloads them when a file changes.</summary>
 /// <remarks>
-/// The files are checked whenever the certificates are requested, at most once in <see cref="LookInterval"/>. If they are unreadable or do not match, as during
-/// a replacement, the previous certificates stay in use and a warning is logged.
+/// The files are checked whenever the certificates are requested, at most once in <see cref="LookInterval"/>. If they are unreadable or do not
+/// match, as during a replacement, the previous certificates stay in use and a warning is logged.
 /// </remarks>
 public sealed class PemCertificateSource : ICertificateSource
 {
