@@ -39,15 +39,17 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly RequestRules _rules;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly CacheDeclarations _caches = new(TimeProvider.System);
+    private readonly DeclaredCachePrefixes _caches = new(TimeProvider.System);
     private readonly LeaderEvents _leaderEvents;
+    private readonly Func<StoreCopy> _beginCopy;
 
     private KeyValueStore(StoreParts parts, KeyValueStoreOptions options)
     {
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
+        _beginCopy = () => StoreCopy.Begin(_machine, _reader, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(_machine, _reader), options).Serve);
+            _node.ServeOperators(new OperatorService(this, _beginCopy, options).Serve);
     }
 
     /// <summary>Creates the audit trail of this member for an application's loggers.</summary>
@@ -506,7 +508,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The revision and the size of the backup.</returns>
-    /// <remarks>The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it.</remarks>
+    /// <remarks>
+    /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. It is encrypted if
+    /// <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set.
+    /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
     /// </exception>
@@ -515,7 +520,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(destination);
         await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
-        using StoreCopy copy = await Task.Run(() => StoreCopy.Begin(_machine, _reader), cancellationToken).ConfigureAwait(false);
+        using StoreCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
         await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
         return new BackupResult { Revision = copy.Revision, Bytes = copy.Length };
     }
@@ -616,7 +621,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         try
         {
-            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
+            await DropOldValuesAsync(prefix, DeclaredCachePrefixes.Mark, token).InPlace();
             _caches.Declared(prefix);
         }
         catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)

@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using RaftKv.Commands;
+using RaftKv.Encryption;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
 using RaftKv.Raft;
@@ -192,7 +193,7 @@ public sealed class KeyValueStoreOptions
     /// <value>
     /// Bytes; 0 for no limit, otherwise at least 1 MiB. The history can exceed it by about two seconds of writes. Default null, which means 256 MiB
     /// in a cluster that was bootstrapped with <see cref="Peers"/>. It also means 256 MiB if the store has no other retention and was smaller than 64
-    /// MiB when it got its first replicated object. Otherwise null means no limit.
+    /// MiB when it got its first replicated object, or was first used by Orleans or FusionCache. Otherwise null means no limit.
     /// </value>
     public long? HistoryBytesMax { get; init; }
 
@@ -270,6 +271,17 @@ public sealed class KeyValueStoreOptions
     /// A member with an empty store does not open until it has the cluster's state. If it is the leader and cannot restore, opening fails.
     /// </remarks>
     public RestoreOptions? Restore { get; init; }
+
+    /// <summary>
+    /// Encrypts the files of <see cref="Backup"/> and of <see cref="KeyValueStore.BackupAsync"/>, and decrypts them for a restore. Use the same key
+    /// on all members. Keep a copy outside the cluster, because the backups cannot be restored without it.
+    /// </summary>
+    /// <value>Default null, for plain files; otherwise at least 32 random characters, such as the output of <c>openssl rand -hex 32</c>.</value>
+    public string? BackupEncryptionKey { get; init; }
+
+    /// <summary>The old key, while you rotate <see cref="BackupEncryptionKey"/>. It only decrypts.</summary>
+    /// <value>Default null. To turn encryption off, set only this key.</value>
+    public string? PreviousBackupEncryptionKey { get; init; }
 
     /// <summary>The source of time.</summary>
     /// <value>
@@ -371,6 +383,8 @@ public sealed class KeyValueStoreOptions
 
     internal const int KeyBytesLimit = 32 * 1024;
 
+    internal BackupKeys ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
+
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemory()
     {
@@ -458,6 +472,11 @@ public sealed class KeyValueStoreOptions
     {
         foreach (string mistake in _configured.Mistakes.Concat(Backup?.Mistakes() ?? []).Concat(Restore?.Mistakes() ?? []))
             yield return mistake;
+        if ((BackupKeys.Mistake(nameof(BackupEncryptionKey), BackupEncryptionKey)
+            ?? BackupKeys.Mistake(nameof(PreviousBackupEncryptionKey), PreviousBackupEncryptionKey)) is { } weakKey)
+        {
+            yield return weakKey;
+        }
         if (KeyBytesMax is < 1 or > KeyBytesLimit)
             yield return $"KeyBytesMax is {KeyBytesMax}, but must be between 1 and {KeyBytesLimit}.";
         if (RequestBytesMax < StoreLimits.RequestBytesMin || RequestBytesMax > StoreLimits.RequestBytesMax)

@@ -34,6 +34,8 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
     /// <summary>The log of all members.</summary>
     public LineLogger Log { get; } = new();
 
+    public string? BackupEncryptionKey { get; init; }
+
     public string AddressOf(int member) => _founders[new NodeId(member)].ToString()!;
 
     /// <summary>Founds the cluster. The tool is told of the first member only.</summary>
@@ -66,6 +68,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
             LoggerFactory = Log,
             Certificates = Certificates?.Invoke(member),
             ServesOperators = ServesOperators,
+            BackupEncryptionKey = BackupEncryptionKey,
             LogSegmentBytes = 4 * 1024 * 1024,
             RequestTimeout = TimeSpan.FromSeconds(30),
         });

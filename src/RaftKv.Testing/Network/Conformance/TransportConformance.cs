@@ -400,8 +400,8 @@ public sealed class TransportConformance
 
     private static async Task UntilAsync(Func<bool> condition, string what, Action? again = null)
     {
-        using CancellationTokenSource deadline = new(Patience);
-        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5));
+        using CancellationTokenSource deadline = new(Patience, TimeProvider.System);
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(5), TimeProvider.System);
         while (!condition())
         {
             again?.Invoke();
@@ -419,7 +419,7 @@ public sealed class TransportConformance
     // Expects the fetch to fail with a reason that contains the given text, or to succeed if the text is null.
     private static async Task EndsAsync(PatternSnapshotSink sink, string? reason)
     {
-        string? ended = await sink.Ended.WaitAsync(Patience).ConfigureAwait(false);
+        string? ended = await sink.Ended.WaitAsync(Patience, TimeProvider.System).ConfigureAwait(false);
         bool isExpected = reason is null ? ended is null : ended?.Contains(reason, StringComparison.Ordinal) == true;
         Require(isExpected, $"a fetch ends with \"{reason}\" (it ended with \"{ended}\")");
     }
