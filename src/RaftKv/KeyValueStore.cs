@@ -2,6 +2,8 @@ using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -47,8 +49,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         _leaderEvents = new LeaderEvents(this);
         _beginCopy = () => StoreCopy.Begin(_machine, _reader, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, _beginCopy, StoreLog.Of(options)).Serve);
+            _node.ServeOperators(new OperatorService(this, _beginCopy, options).Serve);
     }
+
+    /// <summary>Creates the audit trail of this member for an application's loggers.</summary>
+    internal AuditTrail CreateAuditTrail(ILoggerFactory? loggers) =>
+        new(loggers, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
     public Task Completion => _parts.Completion;

@@ -76,7 +76,7 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
             {
                 OnConnection = context => ValueTask.FromResult(Offer(certificates.For(context.Connection), services)),
             });
-            listen.Use(CertificateRefusal.Use);
+            listen.Use(CertificateRefusal.Use).Use(certificates.Monitor);
             listen.Use(AuthorityRepairPipe.Use).Use(LiftLimits);
         });
     }

@@ -27,6 +27,13 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public bool ServesOperators { get; init; } = true;
 
+    public string? PreviousSharedSecret { get; set; }
+
+    public Func<int, string>? Zone { get; init; }
+
+    /// <summary>The log of all members.</summary>
+    public LineLogger Log { get; } = new();
+
     public string? BackupEncryptionKey { get; init; }
 
     public string AddressOf(int member) => _founders[new NodeId(member)].ToString()!;
@@ -56,6 +63,9 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
             Members = founds ? _founders : [],
             JoinsExisting = !founds,
             SharedSecret = SharedSecret,
+            PreviousSharedSecret = PreviousSharedSecret,
+            Zone = Zone?.Invoke(member),
+            LoggerFactory = Log,
             Certificates = Certificates?.Invoke(member),
             ServesOperators = ServesOperators,
             BackupEncryptionKey = BackupEncryptionKey,
