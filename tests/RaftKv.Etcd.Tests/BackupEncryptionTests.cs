@@ -71,7 +71,7 @@ public sealed class BackupEncryptionTests : IDisposable
     [InlineData("serve")]
     public async Task A_key_that_is_given_in_place_of_its_file_is_not_printed(string command)
     {
-        string output = await RefuseAsync("must be the path of a readable file", [.. command.Split(' '), $"--backup-encryption-key-file={Key}"]);
+        string output = await RefuseAsync("not the path of an existing file", [.. command.Split(' '), $"--backup-encryption-key-file={Key}"]);
 
         Assert.DoesNotContain(Key, output, StringComparison.Ordinal);
     }

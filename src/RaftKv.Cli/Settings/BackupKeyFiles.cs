@@ -31,16 +31,17 @@ internal sealed class BackupKeyFiles(IDictionary variables)
         Key(parsed, _current, nameof(KeyValueStoreOptions.BackupEncryptionKey)),
         Key(parsed, _previous, nameof(KeyValueStoreOptions.PreviousBackupEncryptionKey)));
 
-    // No message includes the path, because it may be the key itself, pasted by mistake.
     private static string? KeyIn(string setting, string? path)
     {
+        if (SecretFile.Mistake(setting, path) is { } mistake)
+            throw new SettingsException(mistake);
         try
         {
             return path is null ? null : Checked($"The key in {setting}", File.ReadAllText(path));
         }
-        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new SettingsException($"{setting} must be the path of a readable file that contains the key");
+            throw new SettingsException($"{setting} cannot be read: {e.Message}");
         }
     }
 
