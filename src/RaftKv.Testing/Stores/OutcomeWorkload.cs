@@ -161,10 +161,12 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
 
     private async Task CallAsync(SimulatedNode node, string kind, string action, int caller, SplittableRandom random)
     {
+        // An earlier caller's write may have crashed the member.
+        if (!node.IsWorking)
+            return;
         if (kind == "sessions")
         {
-            if (node.IsWorking)
-                await KeyValueWorkload.AwaitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
+            await KeyValueWorkload.AwaitAsync(workload.Store(node).OpenWriteSessionAsync().AsTask(), node).ConfigureAwait(false);
             return;
         }
         bool isRemote = kind is not ("take" or "guarded") && random.Chance(0.5);
