@@ -267,8 +267,8 @@ public sealed class RaftCore
     public void ReportGone(NodeId peer) => _runner.Report(peer, static (protocol, id) => protocol.EarlyElection.Report(id));
 
     /// <summary>
-    /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. Call it after each message while a peer runs
-    /// without <see cref="RaftOptions.LeaseReads"/>, because that peer does not keep the promise that the lease relies on.
+    /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. While a peer runs without
+    /// <see cref="RaftOptions.LeaseReads"/>, call this after each message, because that peer may vote for another leader during the lease.
     /// </summary>
     public void EndLease() => _runner.Report(static protocol => (protocol.Role as LeaderRole)?.EndLease());
 

@@ -73,8 +73,8 @@ public sealed class RaftOptions
 
     /// <summary>The most ticks by which two members' clocks may drift apart during one election timeout.</summary>
     /// <value>
-    /// Ticks; default 2; at least 0, less than <see cref="ElectionTicks"/> - 2. Too small: a slow leader clock may serve a stale
-    /// read. Too large: the lease is never held and reads take a round each.
+    /// Ticks; default 2; at least 0, less than <see cref="ElectionTicks"/> - 2. Too small: a slow leader clock may serve a stale read. Too large: the
+    /// lease is never valid, and each read needs a heartbeat round.
     /// </value>
     public int LeaseDriftTicks { get; init; } = 2;
 

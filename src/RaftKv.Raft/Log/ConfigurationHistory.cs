@@ -131,7 +131,7 @@ internal sealed class ConfigurationHistory
 
     private void NoteIdentity()
     {
-        // A group that was forced into a new cluster had a different identity before.
+        // Count only the configurations with the current identity. A group that was forced into a new cluster had a different one before.
         int first = _entries.Count;
         while (first > 0 && Current.Identity != 0 && _entries[first - 1].Configuration.Identity == Current.Identity)
             first--;

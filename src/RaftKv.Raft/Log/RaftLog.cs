@@ -137,7 +137,7 @@ internal sealed class RaftLog
     public void CompactTo(LogPosition newBase) => _terms.CompactTo(newBase);
 
     /// <summary>
-    /// Handles a reset of the log on disk to a position that so far was only in memory. The entries after that position are written again.
+    /// Called after the log on disk was reset to a position that had not been written yet. The entries after that position are written again.
     /// </summary>
     public void RewriteAfter(LogPosition newBase)
     {

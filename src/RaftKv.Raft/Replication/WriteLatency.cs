@@ -1,10 +1,10 @@
 namespace RaftKv.Raft.Replication;
 
 /// <summary>Estimates how many ticks a disk takes for a write: this member's disk, or a peer's as its acknowledgements show it.</summary>
-/// <remarks>It follows the slowest recent write, so that one lucky write does not make an erratic disk look fast.</remarks>
+/// <remarks>The estimate follows the slowest recent write, so that a single fast write does not make an erratic disk look fast.</remarks>
 internal struct WriteLatency
 {
-    // An idle disk gives no samples, and a stall that has ended must not be held against it permanently.
+    // The estimate decays over time, because an idle disk gives no samples, and a stall that has ended must not count forever.
     private const int HalfLifeTicks = 100;
 
     private int _peak;
@@ -28,7 +28,7 @@ internal struct WriteLatency
             (_peak, _idleTicks) = (_peak / 2, 0);
     }
 
-    /// <summary>A write has completed. Those that complete in one tick count once, because one flush acknowledges many.</summary>
+    /// <summary>Records a completed write. Writes that complete in the same tick count once, because one flush acknowledges many.</summary>
     public void Completed()
     {
         if (!_hasCompletedInTick)

@@ -2,8 +2,8 @@ namespace RaftKv.Raft;
 
 /// <summary>The result of receiving a message. The message's contents are used only if the result is <see cref="Accepted"/>.</summary>
 /// <remarks>
-/// There are three exceptions. Once the address, form and term are validated, even a rejected message shows that its term exists (Raft 5.1), which
-/// disk its sender has and, if a leader sent it, that the leader is alive. The core keeps these facts.
+/// There are three exceptions. Once the address, form and term are validated, the core takes these facts even from a rejected message: its term (Raft
+/// 5.1), its sender's disk identity and, if a leader sent it, that the leader is alive.
 /// </remarks>
 public enum ReceiveStatus : byte
 {

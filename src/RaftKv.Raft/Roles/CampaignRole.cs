@@ -7,8 +7,8 @@ namespace RaftKv.Raft.Roles;
 internal abstract class CampaignRole(Protocol protocol, VoteTally? votes) : RoleState(protocol)
 {
     /// <summary>
-    /// The votes of the current term; null unless this member has campaigned without interruption since it raised the term. They outlast the
-    /// candidate's timeout, or voters whose flush takes longer could never elect anybody. Trace: late_votes.
+    /// The votes of the current term. Null unless this member has campaigned without interruption since it incremented the term. They are kept after
+    /// the candidate times out. Otherwise voters whose flush takes longer than the timeout could never elect a leader. Trace: late_votes.
     /// </summary>
     public VoteTally? Votes => votes;
 

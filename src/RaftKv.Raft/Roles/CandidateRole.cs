@@ -15,7 +15,7 @@ internal sealed class CandidateRole(Protocol protocol, bool transfer) : Campaign
 
     public override Role Kind => Role.Candidate;
 
-    // The voters' disks are probably as slow as this member's.
+    // Extend the timeout by this member's own flush time, because the voters' disks are probably just as slow.
     protected override int ExtraTicks => Protocol.FlushAllowance(Math.Max(0, _flushTicks - 1));
 
     public override void Enter()

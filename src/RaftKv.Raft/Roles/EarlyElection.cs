@@ -2,11 +2,11 @@ using RaftKv.Raft.Messages;
 
 namespace RaftKv.Raft.Roles;
 
-/// <summary>The election that starts when a follower has evidence that its leader's process is gone, before the election timeout.</summary>
+/// <summary>An election that starts before the election timeout, because a follower has evidence that its leader's process is gone.</summary>
 /// <remarks>
-/// Evidence ends only this member's own contact with the leader. Voters that still receive heartbeats ignore its pre-vote requests, so false
-/// evidence at a minority deposes nobody. All voters with evidence request pre-votes at once. To avoid a split vote, each grants them only to the
-/// best <see cref="Contender"/> that it knows. Traces: leader_gone and its siblings.
+/// The evidence only makes this member drop its leader. Voters that still receive heartbeats ignore its pre-vote requests, so false evidence at a
+/// minority cannot depose the leader. All voters with evidence request pre-votes at once. To avoid a split vote, each grants them only to the best
+/// <see cref="Contender"/> that it knows. Traces: leader_gone and related traces.
 /// </remarks>
 internal sealed class EarlyElection(Protocol protocol)
 {
@@ -21,7 +21,9 @@ internal sealed class EarlyElection(Protocol protocol)
     /// </summary>
     public bool IsRunning => _gone != NodeId.None && protocol.Now <= _campaignAt + protocol.Options.ElectionTicks + 1;
 
-    /// <summary>Whether a member with <see cref="RaftOptions.ElectionDelayTicks"/> has just waited for that long.</summary>
+    /// <summary>
+    /// Whether it is time to campaign, because <see cref="RaftOptions.ElectionDelayTicks"/> have just passed since the evidence arrived.
+    /// </summary>
     public bool IsDue => IsRunning && protocol.Now == _campaignAt;
 
     // Without pre-vote and leader stickiness, one member's evidence would depose the leader. A leader lease relies on the full timeout.
@@ -30,7 +32,7 @@ internal sealed class EarlyElection(Protocol protocol)
     /// <inheritdoc cref="RaftCore.ReportGone"/>
     public void Report(NodeId peer)
     {
-        // Request again, because a voter that does not campaign, such as a witness, may have got its own evidence since the last request.
+        // Request pre-votes again. A voter that does not campaign, such as a witness, may have detected the loss since the last request.
         if (IsRunning && peer == _gone)
             (protocol.Role as PreCandidateRole)?.RequestFromAll();
         if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)
@@ -50,7 +52,7 @@ internal sealed class EarlyElection(Protocol protocol)
         Contender rival = new(request.From, request.Last);
         if (protocol.Role is PreCandidateRole own && new Contender(protocol.Self, protocol.Log.Last).Beats(rival))
         {
-            // The rival ignored this member's first request if its own evidence came later.
+            // Ask the rival again. It ignored the first request if it had not yet detected the loss of the leader.
             own.RequestFrom(rival.Id);
             return false;
         }

@@ -35,7 +35,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         DropReads(_reads.Tick());
         AnswerProposals(_proposals.Tick(), ProposeStatus.Unknown);
-        // A candidate cannot win before this member's vote has been flushed and sent.
+        // Pause the election timeout during the flush, because the candidate cannot win before this member's vote has been sent.
         if (Protocol.Leader == NodeId.None && !Protocol.IsVoteDurable)
             Heard();
         _ticksSinceContact++;
@@ -140,7 +140,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     {
         if (heartbeat.From != Protocol.Leader || heartbeat.Round <= 0 || heartbeat.Commit > Protocol.Log.LastIndex || !Protocol.IsVoteDurable)
             return null;
-        // The leader's lease relies on the election timeout starting over (thesis 6.4.1).
+        // Restart the election timeout, because the leader's lease relies on that (thesis 6.4.1).
         HeardFrom(heartbeat.From);
         return new HeartbeatResponse { Header = Protocol.HeaderTo(heartbeat.From), Round = heartbeat.Round };
     }
@@ -155,7 +155,7 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
     private ReceiveStatus Receive(Heartbeat heartbeat)
     {
         // A heartbeat's commit index never exceeds what this member acknowledged, so an index past the log means that entries were lost. If this
-        // member has a disk identity, the response lets the leader detect the loss. Without one, it is safe only to stay silent.
+        // member has a disk identity, the response lets the leader detect the loss. Without one, the only safe choice is not to respond.
         bool lostEntries = heartbeat.Commit > Protocol.Log.LastIndex;
         if (lostEntries && Protocol.Options.Incarnation == 0)
             return ReceiveStatus.IndexPastEnd;

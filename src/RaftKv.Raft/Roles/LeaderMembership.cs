@@ -87,7 +87,7 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
 
     /// <summary>
     /// Handles a member whose disk identity differs from the recorded identity. A former identity is ignored while the member responds with the
-    /// recorded identity. It comes from a delayed message, and readmitting it would lock out a healthy member.
+    /// recorded identity. The former identity then comes from a delayed message, and readmitting it would lock out a healthy member.
     /// </summary>
     public void FoundAmnesia(NodeId node, long incarnation)
     {

@@ -8,7 +8,7 @@ namespace RaftKv.Raft.Roles;
 /// <summary>The leader, which appends, replicates and commits entries, and confirms reads.</summary>
 internal sealed class LeaderRole : RoleState
 {
-    // Equal disks can differ by a factor of two, because a write may have to wait for the flush before it.
+    // How much faster a successor's disk must be. Equal disks can differ by a factor of two, because a write may wait for the previous flush.
     private const int FasterFactor = 3;
 
     private readonly Replicator _replicator;
@@ -75,7 +75,7 @@ internal sealed class LeaderRole : RoleState
     {
         foreach (PeerProgress peer in _replicator.Peers)
             peer.Tick();
-        // A new leader helps only if it can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
+        // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
         int fastTicks = Protocol.Disk.WaitingTicks / FasterFactor;
         if (Protocol.IsDiskStuck && _replicator.HasQuorumWithin(fastTicks) && _transfer.Best(fastTicks) is { } successor)
         {

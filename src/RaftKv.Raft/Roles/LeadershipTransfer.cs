@@ -29,7 +29,7 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
             return TransferStatus.InvalidTarget;
         if (target == _target)
             return TransferStatus.Started;
-        // The target flushes the rest of the log, and then its vote. Writes wait meanwhile, so it gets extra time only if this disk is as slow.
+        // Allow time for the target to flush its log and its vote. Writes wait meanwhile, so allow no more than this leader's own flush latency.
         int flushTicks = Math.Min(protocol.Disk.WholeTicks, replicator.Find(target)?.Latency.WholeTicks ?? 0);
         (_target, _ticksLeft, _told) = (target, protocol.Options.ElectionTicks + protocol.FlushAllowance(flushTicks), false);
         return TransferStatus.Started;
@@ -43,7 +43,9 @@ internal sealed class LeadershipTransfer(Protocol protocol, Replicator replicato
         return _told ? TransferCancelStatus.MayStillHappen : TransferCancelStatus.Cancelled;
     }
 
-    /// <summary>The responsive peer that holds most of the log, among those that may lead and are fast enough; null if there is none.</summary>
+    /// <summary>
+    /// Returns the responsive peer with the most up-to-date log, among those that may lead and are fast enough. Returns null if there is none.
+    /// </summary>
     public NodeId? Best(int? latencyTicksMax)
     {
         PeerProgress? best = null;

@@ -130,9 +130,10 @@ internal sealed class Protocol
         Applier.Applied == Log.LastIndex && Log.Durable == Log.LastIndex && !IsWriting && !SnapshotReceiver.IsUnderWay;
 
     /// <summary>
-    /// Whether this member may campaign. Besides voters, two kinds of member may, because otherwise no member might be able to win. One was demoted
-    /// or removed by an uncommitted change, and may have the only copy of that change (thesis 4.2.2). The other has not learned of its promotion, but
-    /// has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns, learner_is_needed.
+    /// Whether this member may campaign. Two kinds of non-voter may campaign too, because otherwise no member might be able to win. The first is a
+    /// member that an uncommitted change has demoted or removed. It may have the only copy of that change (thesis 4.2.2). The second is a learner
+    /// that does not know of its promotion, but has a more up-to-date log than the candidates that need its vote. Traces: demoted_leader_returns,
+    /// learner_is_needed.
     /// </summary>
     public bool MayLead => (Configuration.IsVoter(Self) || Configurations.At(Commit).IsVoter(Self) || IsNeeded)
         && !Configuration.IsWitness(Self) && !IsDiskStuck && !IsUnadmitted && Log.LastIndex >= LogRequired;
@@ -233,7 +234,7 @@ internal sealed class Protocol
             return;
         bool decoded = ConfigurationCodec.TryDecode(entry.Payload.Span, out Configuration configuration);
         Invariant.Check(decoded);
-        // This is the last defense against a leader from another cluster. Continuing would mix two histories.
+        // Fault on a foreign cluster identity, as the last defense against a leader from another cluster. Continuing would mix two histories.
         Invariant.Check(
             Configuration.Identity == 0 || configuration.Identity == 0 || configuration.Identity == Configuration.Identity,
             "the leader's log and this member's are of two different clusters; one of the members has another cluster's data directory");
@@ -277,9 +278,9 @@ internal sealed class Protocol
     public void Shares(LogIndex index) => _shared = LogIndex.Max(_shared, index);
 
     /// <summary>
-    /// The highest index that this disk can have acknowledged to the current leader. A heartbeat must not commit beyond it, because the leader may
-    /// still rely on acknowledgements from a lost disk. If the term began after startup, only matches seen since then count. Trace:
-    /// heartbeat_to_a_new_disk.
+    /// The highest index that this member can have acknowledged to the current leader with its current disk. A heartbeat must not commit beyond it,
+    /// because the leader may still rely on acknowledgements from a lost disk. If the term began after startup, only matches seen since then count.
+    /// Trace: heartbeat_to_a_new_disk.
     /// </summary>
     public LogIndex Shared => Term == _restoredTerm ? Log.LastIndex : _shared;
 

@@ -98,7 +98,7 @@ internal sealed class Replicator
         return JointQuorum.VoteResult(_protocol.Configuration, heard) == VoteResult.Won;
     }
 
-    /// <summary>Whether the responsive peers that acknowledge entries within a time form a quorum without the leader.</summary>
+    /// <summary>Whether the responsive peers that acknowledge entries within the given number of ticks form a quorum without the leader.</summary>
     /// <remarks>A peer that is being probed or needs a snapshot does not count. It is sent no entries, so its disk would look fast.</remarks>
     public bool HasQuorumWithin(int ticks)
     {
@@ -106,7 +106,7 @@ internal sealed class Replicator
         return JointQuorum.VoteResult(_protocol.Configuration, fast) == VoteResult.Won;
     }
 
-    /// <summary>Whether a peer is responsive, and acknowledges entries within a time.</summary>
+    /// <summary>Whether a peer is responsive, and acknowledges entries within the given number of ticks.</summary>
     public static bool IsWithin(PeerProgress peer, int ticks) => peer.IsHeard && peer.Latency.Ticks <= ticks;
 
     public void Heartbeat(long round)

@@ -13,7 +13,7 @@ internal static class Voting
         bool isNewTerm = request.Term > protocol.Term;
         if (isNewTerm && IsBound(protocol, request))
             return ReceiveStatus.LeaderInContact;
-        // Ignore the request while a vote is being flushed. The response would be sent with that vote, and help to depose the leader that it elects.
+        // Ignore the request while a vote is being flushed. The response would be sent with that vote, and help to depose the newly elected leader.
         if (isNewTerm && protocol.VotedFor != NodeId.None && !protocol.IsVoteDurable)
             return ReceiveStatus.NotForThisRole;
         bool isPreferred = protocol.EarlyElection.YieldsTo(request);
