@@ -139,7 +139,7 @@ public static class ClusterRecovery
         if (groups.CountBy(group => group.Group).FirstOrDefault(count => count.Value > 1) is { Value: > 1 } twice)
             throw Wrong($"Group {twice.Key} is listed {twice.Value} times.");
 
-        // With Peers the state is given to one replica, which the others join.
+        // Ignore Peers: with discovery, the state is restored on one replica only, and the other replicas join it.
         options = options.WithoutPeers();
         if (options.FoundsNothing)
             throw Wrong("A member that joins a cluster gets its state from that cluster, and cannot bootstrap one.");

@@ -114,8 +114,8 @@ public sealed class NodeHost : IAsyncDisposable
     /// <param name="members">The initial members, including this host, or empty for all hosts. Used only if the group is new.</param>
     /// <param name="openMachine">
     /// Opens the state machine in its directory: <c>store</c> for group 0, and <c>groups/N</c> for group N. The caller disposes of it after the
-    /// group, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the files are set aside and it
-    /// is called again; see <see cref="MachineFiles"/>.
+    /// group, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the damaged files are renamed
+    /// and it is called again; see <see cref="MachineFiles"/>.
     /// </param>
     /// <param name="cancellationToken">Cancels starting.</param>
     /// <returns>The group's node. Disposing of it stops only this group.</returns>
@@ -214,7 +214,7 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    // The host may have been closed while the group was opening, and nothing would then stop the group.
+    // Registers a group, unless the host was closed while the group was opening. Nothing would stop the group in that case.
     private void Enter(GroupId group, RaftNode node)
     {
         lock (_lock)
@@ -258,7 +258,8 @@ public sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    // The group's next run would not know of a queued vote or acknowledgement that is sent once there is space, and could contradict it.
+    // The error for a stopped group whose writes still wait for disk space. A queued vote or acknowledgement is sent once there is space. A new run
+    // of the group would not know of it, and could contradict it.
     private static RaftKvException Unwritten(GroupId group) => new(
         $"The disk still has no space for the writes that group {group} had pending when it stopped. Free some space and try again.",
         WriteOutcome.NotApplied)

@@ -39,7 +39,7 @@ public sealed class OperatorAccess
         if (connection is not null)
             return connection;
 
-        // A member without TLS gives its reason only to a plain handshake, which has no credentials and is never accepted.
+        // If TLS failed, retry without it, only to learn the member's reason. That handshake has no credentials and is never accepted.
         bool lacksTls = refusal!.Code == RefusalCode.TlsFailed;
         if (lacksTls)
         {
@@ -54,7 +54,7 @@ public sealed class OperatorAccess
     {
         // The transport's options require a listener, although an operator accepts no connections.
         using Socket unused = new(SocketType.Stream, ProtocolType.Tcp);
-        // Members of release 0.1.0 accept only their exact secret, which may or may not have the line break of the operator's file.
+        // Try the secret without and with its trailing line break, because members of release 0.1.0 accept only their exact secret.
         string? trimmed = SharedSecret?.TrimEnd('\r', '\n');
         TcpTransportOptions options = new()
         {
@@ -89,7 +89,7 @@ public sealed class OperatorAccess
 
     private RaftKvException Explain(string place, Refusal refusal, bool lacksTls)
     {
-        // Older releases cannot read the handshake of an operator, and those with a secret speak no TLS.
+        // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
         if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
             return Failure(RaftKvError.FormatNotSpoken, $"The member at {place} runs an older release, which serves no operators. Upgrade it.");
         string reason = refusal.Reason.TrimEnd('.');
@@ -100,7 +100,7 @@ public sealed class OperatorAccess
             RefusalCode.Unsecured => "serves no operators, because its cluster has neither a shared secret nor certificates. Set one of them",
             RefusalCode.WrongSecret => "has another shared secret",
             RefusalCode.WrongCluster => $"does not belong to cluster {ClusterId}. Specify its ClusterId",
-            // A refusal that comes in another cluster's frame cannot be read.
+            // This may also be another cluster, because a refusal in that cluster's frame format cannot be read.
             RefusalCode.SecretMissing => $"does not belong to cluster {ClusterId}, or is secured by another secret or certificate",
             _ when refusal.IsRemote => $"refused the connection: {reason}",
             _ when lacksTls && Connections is null => $"does not speak the members' protocol: {reason}. For an HTTP port, use http://{place}",

@@ -122,7 +122,7 @@ internal static class OptionsCheck
             yield return "TimeProvider must not be null.";
     }
 
-    // 0.0.0.0 is an address to listen on. A member that dials it reaches its own machine.
+    // Rejects member addresses such as 0.0.0.0, which is only for listening. A member that dials it reaches its own machine.
     private static IEnumerable<string> Destinations(RaftNodeOptions options)
     {
         const string Wanted = "an address that other machines can connect to, such as 10.0.0.1:7001. To bind all interfaces, set Listen";

@@ -81,8 +81,8 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <param name="options">The node's options.</param>
     /// <param name="openMachine">
     /// Opens the state machine in the directory <c>store</c>, after the node's directory is locked and verified. The caller disposes of it after the
-    /// node, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the files are set aside and it
-    /// is called again; see <see cref="MachineFiles"/>.
+    /// node, even if starting fails. If it throws <see cref="StorageCorruptException"/> and the state can be rebuilt, the damaged files are renamed
+    /// and it is called again; see <see cref="MachineFiles"/>.
     /// </param>
     /// <param name="cancellationToken">Cancels starting.</param>
     /// <exception cref="RaftKvException">The node cannot start; see the message.</exception>
@@ -180,15 +180,15 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         _parts.Publisher.Leaders.AfterAsync(known, cancellationToken);
 
     /// <summary>
-    /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its vote. It
-    /// is no longer ready, but serves requests until it is disposed. Call this on SIGTERM, before the application drains its requests.
+    /// Announces that the process is shutting down. The node hands over its leadership and, with <see cref="RaftNodeOptions.Peers"/>, its voter role.
+    /// It is no longer ready, but serves requests until it is disposed. Call this on SIGTERM, before the application drains its requests.
     /// </summary>
     /// <param name="gracePeriod">
-    /// How long the process may still run, or <see cref="Timeout.InfiniteTimeSpan"/>. If the node's exit would end the quorum and a learner
-    /// exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="RaftNodeOptions.StopTimeout"/>. It also waits
-    /// while other members that have announced their shutdown need this one for their quorum. The first call decides.
+    /// How long the process may still run, or <see cref="Timeout.InfiniteTimeSpan"/>. If the node's exit would cost the cluster its quorum and a
+    /// learner exists, <see cref="DisposeAsync"/> waits this long from now, even beyond <see cref="RaftNodeOptions.StopTimeout"/>. It also waits
+    /// while other members that have announced their shutdown need this one for their quorum. Only the first call sets the period.
     /// </param>
-    /// <returns>Completes when the vote has moved or cannot move, and at the latest when the grace period ends.</returns>
+    /// <returns>Completes when the voter role has been handed over or cannot be, and at the latest when the grace period ends.</returns>
     /// <exception cref="ArgumentOutOfRangeException"><paramref name="gracePeriod"/> is negative.</exception>
     public Task PrepareStopAsync(TimeSpan gracePeriod)
     {
@@ -262,7 +262,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
-    // A host that carries this group alone.
+    // Opens a host that runs only this group.
     private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {
         HostParts? host = null;
@@ -283,7 +283,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
         }
     }
 
-    // Separate methods, because the callers would otherwise allocate the closures even without a listener.
+    // These are separate methods, because their callers would otherwise allocate the closures even when nothing listens for traces.
     private ValueTask<CommandResult> TraceProposal(ReadOnlyMemory<byte> payload, bool endsCommitted, CancellationToken cancellationToken) =>
         NodeActivities.TraceAsync("raftkv.propose", NodeId, Group, () => Propose(payload, endsCommitted, cancellationToken));
 
@@ -335,7 +335,7 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     private RaftKvException Refusal(RaftKvError error, string message, Exception? inner = null)
     {
-        // A stopped node never frees its memory or its disk, so a caller that retried Busy or NoSpace would retry in vain.
+        // Report the stop instead. A stopped node never frees its memory or its disk, so a caller would retry Busy or NoSpace in vain.
         if (error != RaftKvError.TooLarge && Status.StopReason is { } reason)
             return new RaftKvException(reason.Message, WriteOutcome.NotApplied, null, reason) { Error = reason.Error };
         _parts.Host.Metrics.Refused(error);

@@ -37,7 +37,7 @@ public sealed class RaftNodeOptions
 
     /// <summary>The cluster's name. A node rejects directories and connections of any other cluster.</summary>
     /// <value>1 to 64 printable ASCII characters; default <c>raftkv</c>.</value>
-    /// <remarks>Clusters with the same name are also told apart, by a random identity that each gets at bootstrap.</remarks>
+    /// <remarks>Clusters with the same name are distinguished by a random identity that each gets at bootstrap.</remarks>
     public string ClusterId { get; init; } = "raftkv";
 
     /// <summary>
@@ -112,7 +112,7 @@ public sealed class RaftNodeOptions
     public int Voters { get; init; } = 3;
 
     /// <summary>
-    /// With <see cref="Peers"/>, this replica's failure domain, such as a rack or an availability zone. Votes are spread over zones.
+    /// With <see cref="Peers"/>, this replica's failure domain, such as a rack or an availability zone. Voters are spread over zones.
     /// </summary>
     /// <value>Default null: none. Otherwise 1 to 64 printable ASCII characters without spaces.</value>
     public string? Zone { get; init; }
@@ -130,8 +130,8 @@ public sealed class RaftNodeOptions
     /// <see cref="RaftNode.Members"/>. An address from this list is used only if none is recorded.
     /// <para>
     /// Keep the list unchanged until you first add or remove a member; after that it is ignored. If at least half of the listed members are not
-    /// recorded, the start fails with <see cref="RaftKvError.WrongDirectory"/>, because they could bootstrap a second cluster. That happens when
-    /// replicas first ran alone. If fewer are not recorded, they are logged (event 13) and you must add them.
+    /// recorded, the start fails with <see cref="RaftKvError.WrongDirectory"/>, because they could bootstrap a second cluster. That happens if each
+    /// replica first ran as a single node. If fewer than half are missing, they are logged (event 13) and you must add them.
     /// </para>
     /// </remarks>
     public IReadOnlyDictionary<NodeId, EndPoint> Members
@@ -169,10 +169,10 @@ public sealed class RaftNodeOptions
     /// </value>
     public EndPoint? Address { get; init; }
 
-    /// <summary>With <see cref="Peers"/>, how long a voter may be unreachable, or behind the log, before its vote moves to a learner.</summary>
+    /// <summary>With <see cref="Peers"/>, how long a voter may be unreachable, or behind the log, before a learner replaces it.</summary>
     /// <value>
-    /// Default 10 s; more than 0, and effectively at least two election timeouts. Too small: votes move during pauses. Too large: fault tolerance
-    /// stays reduced for longer.
+    /// Default 10 s; more than 0, and effectively at least two election timeouts. Too small: voters are replaced during pauses. Too large: fault
+    /// tolerance stays reduced for longer.
     /// </value>
     [ConfigurationKeyName(ConfiguredOptions.NoKey)]
     [Setting(Min = 1, Wanted = "more than 0")]
@@ -236,8 +236,8 @@ public sealed class RaftNodeOptions
     /// </summary>
     /// <value>Ticks; default 0, which never quiesces; at least 0. Ten times <see cref="ElectionTicks"/> is usual.</value>
     /// <remarks>
-    /// A quiesced group does not notice that its leader is silent, so the next request triggers the election. Too small: a group with little work
-    /// keeps quiescing and waking. Too large: idle groups keep sending heartbeats.
+    /// A quiesced group does not notice that its leader is unreachable, so the next request triggers the election. Too small: a group with little
+    /// work keeps quiescing and waking. Too large: idle groups keep sending heartbeats.
     /// </remarks>
     [Setting(Min = 0)]
     public int QuiesceTicks { get; init; }
@@ -276,7 +276,9 @@ public sealed class RaftNodeOptions
     public int PendingReadsMax { get; init; } = 65_536;
 
     /// <summary>The memory limit for requests, messages and log entries, across all groups and peers.</summary>
-    /// <value>Bytes; default 256 MiB; at least sixteen times <see cref="PayloadBytesMax"/> plus 1 MiB, and six times for each other member.</value>
+    /// <value>
+    /// Bytes; default 256 MiB; at least 16 × (<see cref="PayloadBytesMax"/> + 1 MiB), and at least six times that sum for each other member.
+    /// </value>
     /// <remarks>
     /// Each use has its own share. When a share is exhausted, requests fail with <see cref="RaftKvError.Busy"/>, messages to a peer are dropped and
     /// sent again later, connections are not read, or entries wait in the log to be applied. A stuck group or peer leaves memory for the others. Each
@@ -304,7 +306,7 @@ public sealed class RaftNodeOptions
     /// <value>Default null. Restart the members one by one with both secrets, and then again without this one.</value>
     public string? PreviousSharedSecret { get; init; }
 
-    /// <summary>The rate that is always allowed for reading log entries for lagging members, across all groups.</summary>
+    /// <summary>The minimum rate at which log entries may be read for lagging members, across all groups.</summary>
     /// <value>Bytes per second; default 32 MiB; 0 for no limit.</value>
     /// <remarks>
     /// Eight times the rate of live writes is allowed too, so a lagging member always catches up. Too small: members lag for longer. Too large: live

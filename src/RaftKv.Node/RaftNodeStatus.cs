@@ -60,7 +60,7 @@ public sealed class RaftNodeStatus
     /// <summary>The cluster's health and fault tolerance, or null until a leader has reported them.</summary>
     public ClusterHealth? Health { get; init; }
 
-    /// <summary>The term in which this member leads, or null. A leader that has stopped or is being rebuilt must do no leader's work.</summary>
+    /// <summary>The term in which this member leads, or null. A leader that has stopped or is being rebuilt must not act as the leader.</summary>
     internal Term? LeadingTerm => StopReason is null && !IsRebuilding && Raft.Role == Role.Leader ? Raft.Term : null;
 
     /// <summary>Why no leader can be elected, and the remedy. Null if no such reason is known.</summary>

@@ -6,8 +6,8 @@ namespace RaftKv;
 
 /// <summary>Parses an address that a person wrote.</summary>
 /// <remarks>
-/// <see cref="MemberEndPoint.TryParse"/> also reads stored addresses, so it stays lenient: it takes <c>7001</c> for the IP address 0.0.27.89,
-/// <c>010</c> for 8, and <c>http://a</c> for a host name.
+/// <see cref="MemberEndPoint.TryParse"/> also reads stored addresses, so it stays lenient: it parses <c>7001</c> as the IP address 0.0.27.89,
+/// <c>010</c> as 8, and <c>http://a</c> as a host name.
 /// </remarks>
 internal static class AddressText
 {

@@ -7,7 +7,7 @@ public sealed class DiskStatus
     {
     }
 
-    /// <summary>The number of log flushes behind <see cref="MedianFlushTime"/>: at most the last 64, within ten minutes.</summary>
+    /// <summary>The number of log flushes used to compute <see cref="MedianFlushTime"/>: at most the last 64, within ten minutes.</summary>
     public int Flushes { get; internal init; }
 
     /// <summary>The median duration of those flushes, including their writes. Zero if there were none.</summary>

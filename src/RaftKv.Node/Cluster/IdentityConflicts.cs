@@ -19,7 +19,7 @@ internal static class IdentityConflicts
             + $"({one.Identity:x16} and {other.Identity:x16})";
     }
 
-    /// <summary>Whether two processes, each with its member number and its random run number, claim to be the same member.</summary>
+    /// <summary>Whether two different processes claim the same member ID. Each process is identified by its random run number.</summary>
     public static bool AreDuplicates((NodeId Member, long Run) one, (NodeId Member, long Run) other) =>
         one.Member == other.Member && one.Run != other.Run;
 }

@@ -16,7 +16,8 @@ public enum LeaderChangeReason : byte
     DiskStuck,
 
     /// <summary>
-    /// An election began while the leader was reachable. It transferred leadership on request or at shutdown, or other members lost contact with it.
+    /// An election began while the leader was reachable. Either the leader transferred leadership on request or at shutdown, or other members lost
+    /// contact with it.
     /// </summary>
     HandedOver,
 

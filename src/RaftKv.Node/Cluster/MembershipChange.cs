@@ -7,7 +7,7 @@ namespace RaftKv.Node;
 /// <summary>A change of the cluster's membership. It describes a goal and not a step, so it is safe to repeat after a lost response.</summary>
 public sealed class MembershipChange
 {
-    // These kinds extend MemberChangeKind, whose own values each change one member.
+    // The following kinds continue the numbering of MemberChangeKind, which covers only changes to a single member.
     private const MemberChangeKind ActivationKind = (MemberChangeKind)6;
 
     // Not a change but a query for the member at an address.
@@ -83,7 +83,7 @@ public sealed class MembershipChange
     /// </summary>
     public static MembershipChange ActivateFormat() => new(ActivationKind, NodeId.None);
 
-    /// <summary>Returns the same change, to be made even if the reachable voters are no quorum afterwards.</summary>
+    /// <summary>Returns a copy of the change that is applied even if the reachable voters would no longer form a quorum.</summary>
     /// <remarks>Without a quorum, nothing can be written and the change cannot be undone until enough voters are running.</remarks>
     public MembershipChange Force() => new(_kind, _node, _address, _replaced) { NeedsCaughtUp = NeedsCaughtUp, IsForced = true };
 
@@ -109,7 +109,7 @@ public sealed class MembershipChange
 
     internal bool NeedsCaughtUp { get; private init; }
 
-    /// <summary>The kind as sent to a leader that supports the quorum and catch-up checks.</summary>
+    /// <summary>The kind's wire value for a leader that supports the quorum and catch-up checks.</summary>
     internal byte JudgedKind => (byte)((NeedsCaughtUp ? PromoteIfCaughtUpKind : (byte)_kind) | (IsForced ? ForcedFlag : 0));
 
     internal bool IsActivation => _kind == ActivationKind;

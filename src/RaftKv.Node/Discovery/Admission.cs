@@ -3,10 +3,12 @@ using RaftKv.Raft.Membership;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Runs on the leader. Adds applicants as learners and keeps the recorded addresses up to date, one change at a time.</summary>
+/// <summary>
+/// Runs on the leader. Adds the nodes that ask to join as learners, and keeps the recorded addresses up to date, one change at a time.
+/// </summary>
 internal sealed class Admission(NodeId self, IPeerPort port, PeerConnections connections)
 {
-    // An application expires after this many ticks. A replica that still wants to join has asked again by then.
+    // A join request expires after this many ticks. A replica that still wants to join repeats its request sooner.
     private const int ApplicationTicks = 30;
     private const int RetryTicks = 5;
 

@@ -5,17 +5,17 @@ namespace RaftKv.Node.Discovery;
 
 /// <summary>The rules by which empty nodes agree on a bootstrap proposal, once all known addresses have responded and none has a cluster.</summary>
 /// <remarks>
-/// Every empty node durably binds itself to one proposal, whether or not it is an initial member. An initial member starts its log only when all
-/// nodes that it knows are bound to its proposal, as shown by responses to probes sent after it bound itself. If the members of two proposals know
-/// each other, the one that bound itself later finds the other bound elsewhere, so at most one proposal completes. A third node that both probe tells
-/// each about the other. A node may therefore switch to a better proposal at any time, and no node waits for an initial member that is permanently
-/// gone.
+/// Every empty node durably binds itself (commits) to one proposal, whether or not it is an initial member. An initial member starts its log only
+/// when all nodes that it knows are bound to its proposal. Only responses to probes sent after its own binding count. If the members of two proposals
+/// know each other, the member that bound itself later sees the other's binding, so at most one proposal completes. If both probe a third node, that
+/// node reports each to the other. A node may therefore switch to a better proposal at any time, and no node waits for an initial member that is
+/// permanently gone.
 /// </remarks>
 internal static class BootstrapRule
 {
     /// <summary>
-    /// Returns the proposal that all nodes should agree on, among those that some node is bound to and that can still complete. Returns null if there
-    /// is none.
+    /// Returns the proposal that all nodes should agree on, or null if there is none. A proposal qualifies if some node is bound to it and it can
+    /// still complete.
     /// </summary>
     /// <param name="nodes">All known nodes, including this one, without duplicates.</param>
     public static Configuration? Best(IReadOnlyList<PeerReport> nodes) => nodes

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Discovery;
 /// <summary>Bootstraps a cluster from an empty node according to the <see cref="BootstrapRule"/>, and reports what the node is waiting for.</summary>
 internal sealed class Bootstrapper(PeerFinderOptions options, IPeerPort port, Contacts contacts, SplittableRandom random)
 {
-    // Replicas that start together appear in discovery one after the other.
+    // How long to wait after the last new address before bootstrapping. Replicas that start together appear in discovery one after the other.
     private const int SettleTicks = 10;
 
     private bool _hasBootstrapped;
@@ -21,7 +21,8 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerPort port, Co
     public bool HasBootstrapped => _hasBootstrapped;
 
     /// <summary>
-    /// Called when another node has bootstrapped with a proposal. An initial member of that proposal does the same, even if it is not bound to it.
+    /// Called when another node has bootstrapped with a proposal. If this node is an initial member of that proposal, it bootstraps too, even if it
+    /// is not bound to the proposal.
     /// </summary>
     public void Follow(PeerReport own, Configuration founding)
     {

@@ -13,7 +13,7 @@ internal sealed class Contact(string address)
 
     public string Address { get; } = address;
 
-    /// <summary>When discovery last returned this address, or <see cref="Never"/> if its last complete response did not.</summary>
+    /// <summary>When discovery last returned this address, or <see cref="Never"/> if the last complete discovery result omitted it.</summary>
     public long ShownAt { get; set; } = Never;
 
     /// <summary>The node that a discovered replica has reported to be at this address, and when.</summary>
@@ -22,7 +22,7 @@ internal sealed class Contact(string address)
     /// <summary>The process that last advertised this address as its own.</summary>
     public long AdvertisedBy { get; set; }
 
-    /// <summary>Whether discovery led to the node that gave <see cref="Answer"/>.</summary>
+    /// <summary>Whether this node's own discovery led to the node that sent <see cref="Answer"/>.</summary>
     public bool IsDiscovered { get; set; }
 
     /// <summary>How many probes in a row one process has answered here.</summary>
@@ -47,10 +47,10 @@ internal sealed class Contact(string address)
     /// <summary>Whether to probe without delay, because one side's state has changed.</summary>
     public bool IsDue { get; set; }
 
-    /// <summary>This node's count of bindings when it sent the last probe.</summary>
+    /// <summary>How many times this node had bound itself to a proposal when it sent the last probe.</summary>
     public int AskedBindings { get; set; }
 
-    /// <summary>This node's count of bindings when it sent the probe that <see cref="Answer"/> responds to.</summary>
+    /// <summary>How many times this node had bound itself to a proposal when it sent the probe that <see cref="Answer"/> responds to.</summary>
     public int AnsweredBindings { get; set; }
 
     /// <summary>The response to the last completed probe, or null if it failed.</summary>

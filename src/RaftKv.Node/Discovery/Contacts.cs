@@ -1,7 +1,8 @@
 namespace RaftKv.Node.Discovery;
 
 /// <summary>
-/// The addresses that a node knows. An address is forgotten after a while if discovery does not return it and no node there makes contact.
+/// The addresses that a node knows. An address is forgotten after a while if discovery does not return it and no node at that address contacts this
+/// node.
 /// </summary>
 internal sealed class Contacts
 {
@@ -11,7 +12,7 @@ internal sealed class Contacts
     /// <summary>How long discovery may omit an address before a bootstrap stops waiting for it.</summary>
     public const int MemoryTicks = 300;
 
-    // One lost probe must not make a replica advertise the address of a load balancer.
+    // Consecutive responses required before an address counts as translated. One lost probe must not make a replica advertise a load balancer.
     private const int StreakMin = 3;
     private const int FailuresMin = 2;
 
@@ -26,7 +27,7 @@ internal sealed class Contacts
 
     public Contact? Find(string address) => _all.GetValueOrDefault(address);
 
-    /// <summary>Records an address that is known first-hand.</summary>
+    /// <summary>Records an address that is known first-hand: from discovery, or from the node at that address.</summary>
     public Contact? Know(string address, long now)
     {
         Contact? contact = Name(address, now);
@@ -34,7 +35,9 @@ internal sealed class Contacts
         return contact;
     }
 
-    /// <summary>Records an address that is known second-hand. Such addresses are not passed on, so that dead ones expire.</summary>
+    /// <summary>
+    /// Records an address that a configuration or another node has mentioned. Such addresses are not passed on, so that dead ones expire.
+    /// </summary>
     public Contact? Name(string address, long now)
     {
         if (!_all.TryGetValue(address, out Contact? contact))
@@ -49,7 +52,9 @@ internal sealed class Contacts
         return contact;
     }
 
-    /// <summary>Records the address that a process advertises. Its earlier addresses that are unreachable are no longer waited for.</summary>
+    /// <summary>
+    /// Records the address that a process advertises, and stops waiting for any unreachable address that the process advertised earlier.
+    /// </summary>
     public Contact? Advertise(PeerReport report, long now)
     {
         foreach (Contact former in All.Where(one => one.AdvertisedBy == report.Run && one.Address != report.Address && one.Failures > 0))
@@ -62,7 +67,10 @@ internal sealed class Contacts
     /// <summary>Whether a probe has reached a process at the address that it advertises.</summary>
     public bool Reaches(PeerReport report) => Find(report.Address)?.Answer?.Run == report.Run;
 
-    /// <summary>Returns the process that responds at a contact but not at its advertised address, as behind a published port. Otherwise 0.</summary>
+    /// <summary>
+    /// Detects address translation, such as a published port. Returns the run number of the process that responds at the contact's address but not at
+    /// its own advertised address, or 0 if there is no such process.
+    /// </summary>
     /// <remarks>
     /// A load balancer's address also differs from the advertised one. In that case the advertised address works, and the responding process changes.
     /// </remarks>
@@ -70,7 +78,9 @@ internal sealed class Contacts
         contact is { Answer: { } answer, Streak: >= StreakMin, IsShared: false } && Find(answer.Address) is { } advertised
         && (advertised.Answer is { } other ? other.Run != answer.Run : advertised.Failures >= FailuresMin) ? answer.Run : 0;
 
-    /// <summary>Returns the addresses that are known first-hand, except this process's own, which may lead anywhere on another machine.</summary>
+    /// <summary>
+    /// Returns the addresses that are known first-hand. This process's own address is omitted, because it may lead elsewhere from another machine.
+    /// </summary>
     public string[] Known(long now, long run) =>
         [.. All.Where(contact => now - contact.KnownAt < MemoryTicks && contact.Answer?.Run != run).Select(static contact => contact.Address)];
 

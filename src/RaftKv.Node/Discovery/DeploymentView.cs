@@ -2,7 +2,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Tracks which replicas this replica's own discovery leads to. Only that decides which replicas belong to the same deployment.</summary>
+/// <summary>Tracks which replicas this replica's own discovery leads to. Only those replicas count as part of the same deployment.</summary>
 /// <remarks>
 /// Another deployment may have the same secret, cluster name and even member IDs, and addresses are recycled. So an incoming probe or an address in
 /// the data directory proves nothing. Discovery leads to the addresses that it returns, and to the nodes that the replicas there report as themselves
@@ -54,7 +54,7 @@ internal sealed class DeploymentView(long run, IPeerPort port, Contacts contacts
     /// <summary>Records a node's address as reported by a replica that discovery leads to.</summary>
     public void Refer(NodeId node, string address, long now) => contacts.Name(address, now)?.Referral = (node, now);
 
-    /// <summary>Whether discovery leads to a given node at an address, or to any node there if none is given.</summary>
+    /// <summary>Whether discovery leads to the given node at an address. If the node is null, any node at that address matches.</summary>
     public bool LeadsTo(NodeId? node, string address, long now) => contacts.Find(address) is { } contact
         && (IsShown(contact, now) || (now - contact.Referral.At < FreshTicks && contact.Referral.Node == (node ?? contact.Referral.Node)));
 

@@ -2,7 +2,9 @@ using System.Net;
 
 namespace RaftKv.Node.Discovery;
 
-/// <summary>Determines the address at which other replicas reach this one. Its own guess is used only until another replica has reached it.</summary>
+/// <summary>
+/// Determines the address at which other replicas reach this one. A local guess is used only until another replica has reached this one.
+/// </summary>
 internal sealed class OwnAddress(PeerFinderOptions options)
 {
     private readonly SortedSet<string> _reached = new(StringComparer.Ordinal);
@@ -20,7 +22,7 @@ internal sealed class OwnAddress(PeerFinderOptions options)
     public string Best => Confirmed.Length > 0 ? Confirmed : _guess;
 
     /// <summary>
-    /// Records a connection's local address. One from a probe to itself may be a loopback or bridge address, so it is only a fallback.
+    /// Records a connection's local address. If the replica has probed itself, that may be a loopback or bridge address, so it is only a fallback.
     /// </summary>
     public void Used(string local, bool isToSelf)
     {

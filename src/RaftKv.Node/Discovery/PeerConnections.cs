@@ -23,7 +23,7 @@ internal sealed class PeerConnections(NodeId self, IPeerPort port)
 
     private readonly SortedList<NodeId, (string Address, long At)> _seen = [];
 
-    // Peers that the configuration does not call for, each with the tick at which it expires.
+    // Temporary peers, which the configuration does not require, each with the tick at which it expires.
     private readonly SortedList<NodeId, long> _guests = [];
     private readonly SortedList<NodeId, string> _unverified =
         new(port.Status.Configuration.Addresses.ToArray().Where(one => one.Node != self).ToDictionary(one => one.Node, one => one.Address));

@@ -53,7 +53,7 @@ internal sealed class PeerFinder
         _admission = new Admission(options.Self, port, _connections);
         _obstacles = new WaitReasons(port);
 
-        // Nodes that may rely on this node's binding must be probed before it switches to another proposal.
+        // Restore the stored addresses. Those nodes may rely on this node's binding, so they must be probed before it switches to another proposal.
         foreach (string address in HasCluster(port.Status) ? [] : options.Bound?.Known ?? [])
             _contacts.Know(address, _now);
     }
@@ -140,7 +140,7 @@ internal sealed class PeerFinder
     {
         RaftStatus status = _port.Status;
 
-        // Receiving from a leader is not enough, because the responses may go to an address that it has left.
+        // A follower also needs an outgoing connection to its leader. Otherwise its responses may be going to the leader's old address.
         if (status.Role == Role.Leader || _port.IsConnected(status.Leader))
             (_ledAt, _joins) = (_now, NodeId.None);
 
@@ -158,7 +158,8 @@ internal sealed class PeerFinder
             Rest();
     }
 
-    // A leader records a new address for itself only after a probe has reached it there. Its followers may have connected without one.
+    // Returns the leader's new address, to be probed. The leader records a new address for itself only after a probe has reached it there, and its
+    // followers may have connected without probing.
     private Contact? MovedLeader(RaftStatus status)
     {
         string? address = status.Leader == _options.Self ? null : _connections.AddressOf(status.Leader);
@@ -183,14 +184,14 @@ internal sealed class PeerFinder
         : _founder.HasBootstrapped ? _founder.Bound!.Identity
         : _firstClusterSeen?.Cluster ?? 0;
 
-    // A cluster without an identity gets one through an entry, which the next leader may overwrite. A node that saw both identities would report two
-    // clusters.
+    // Whether the cluster's identity is still uncommitted, so that the next leader may overwrite it. Such an identity is not reported, because a node
+    // that saw both identities would report two clusters.
     private bool MayLoseIdentity(RaftStatus status) =>
         status.Commit > LogIndex.Zero && status.ConfigurationIndex > status.Commit && !_port.HasCommittedIdentity;
 
     private bool IsForeign(PeerReport other, RaftStatus status) => IdentityConflicts.AreTwoClusters(ClusterOf(status), other.Cluster);
 
-    // If either side has no identity, as when formats were never activated, the configuration decides.
+    // If either side has no cluster identity, as when formats were never activated, compare by configuration instead.
     private bool IsOwn(PeerReport other, RaftStatus status) => other.HasCluster && !IsForeign(other, status)
         && ((other.Cluster == ClusterOf(status) && (other.Cluster != 0 || _firstClusterSeen is not null))
             || status.Configuration.IncarnationOf(other.Node) == other.Disk);
@@ -203,8 +204,8 @@ internal sealed class PeerFinder
         bool hasCluster = HasCluster(status);
         long cluster = hasCluster ? ClusterOf(status) : 0;
 
-        // Pass on a bootstrap that has begun. Initial members that have not begun might never learn of it otherwise, and this node blocks any other
-        // proposal.
+        // Relay a proposal that another node has already bootstrapped with. Its other initial members might otherwise never learn of it, and this
+        // node blocks every other proposal.
         Configuration? begun = hasCluster ? null : _firstClusterSeen?.Founding;
         return new PeerReport
         {
@@ -234,7 +235,7 @@ internal sealed class PeerFinder
             ? $"a cluster exists at {stranger.Address}, which it does not join because its own discovery (Peers) does not lead there"
         : _deployment.Failure;
 
-    // A cluster that exists survives an outage of discovery.
+    // While discovery is down, keep using the addresses of current peers, so that an existing cluster survives the outage.
     private bool IsPeerDuringOutage(string address) => _connections.HasPeerAt(address) && _deployment.IsDown(_now);
 
     // An incoming probe can only make this node probe the sender, and delay a bootstrap until the sender has responded.
@@ -258,7 +259,8 @@ internal sealed class PeerFinder
             ReportConflict(question, status);
     }
 
-    // Release 4ad1ca47 does not say why it probes, and keeps probing any address that once responded. That must not delay a bootstrap forever.
+    // Release 4ad1ca47 does not say why it probes, and keeps probing any address that once responded. Its probes therefore count only for a limited
+    // time, so that they cannot delay a bootstrap forever.
     private bool IsReleasedProbeNew() => _now - (_firstReleasedProbeAt ??= _now) < Contacts.MemoryTicks;
 
     private void HearAnswer(Contact contact, PeerReport answer)
@@ -306,8 +308,9 @@ internal sealed class PeerFinder
         }
     }
 
-    // A node takes a member's place only if its own discovery leads to the cluster. The leader therefore trusts the node's report, and needs no
-    // discovery itself. A non-leader may itself be the copy, so it relies on its own discovery.
+    // Decides whether a responding node belongs to this deployment. A node takes a member's place only if its own discovery leads to the cluster, so
+    // the leader trusts the node's report and needs no discovery. A non-leader may itself be a copy from another deployment, so it relies on its own
+    // discovery.
     private void Reached(Contact contact, PeerReport other, RaftStatus status)
     {
         bool leads = status.Role == Role.Leader;
@@ -416,7 +419,7 @@ internal sealed class PeerFinder
         }
     }
 
-    // Requires a streak, because behind a load balancer this node responds only sometimes, and the next probe may reach another.
+    // Requires several responses in a row, because a load balancer sends only some probes to this node, and the rest to other replicas.
     private bool IsSelf(Contact contact) => contact is { IsShared: false, Streak: >= SelfStreakMin } && contact.Answer?.Run == _options.Run;
 
     private bool IsDue(Contact contact)
@@ -435,7 +438,7 @@ internal sealed class PeerFinder
             || (_now - contact.AskedAt >= interval && _now - contact.KnownAt <= LeaderTicks && !_connections.IsConnectedAt(contact.Address));
     }
 
-    // Responses from before this node had a leader are stale by the time that it loses the leader.
+    // Forgets all probe results when probing stops. They would be stale by the time that this node loses its leader and needs them.
     private void Rest()
     {
         foreach (Contact contact in _contacts.All)

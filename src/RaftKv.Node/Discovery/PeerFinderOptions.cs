@@ -23,7 +23,7 @@ internal sealed class PeerFinderOptions
     /// <summary>The address that the node listens on, or empty if it listens on all interfaces.</summary>
     public string Address { get; init; } = "";
 
-    /// <summary>Whether <see cref="Address"/> is the setting of that name, which nothing overrides.</summary>
+    /// <summary>Whether the user configured <see cref="Address"/> explicitly. Nothing overrides it then.</summary>
     public bool IsAddressConfigured { get; init; }
 
     /// <summary>The last report passed to <see cref="IPeerPort.Bind"/> in any run, or null.</summary>

@@ -45,8 +45,8 @@ internal sealed record PeerReport
     public Configuration? Founding { get; init; }
 
     /// <summary>
-    /// For an empty node: whether <see cref="Founding"/> is instead a proposal that it has seen an initial member bootstrap with. That member may be
-    /// gone.
+    /// For an empty node: whether <see cref="Founding"/> is not its own binding, but a proposal that an initial member has already bootstrapped with.
+    /// That member may be gone.
     /// </summary>
     public bool HasSeenBegun { get; init; }
 

@@ -4,12 +4,14 @@ namespace RaftKv.Node.Discovery;
 /// <param name="IsDiscovered">Whether the sender's own discovery leads to the receiver.</param>
 internal sealed record ProbeRoute(bool IsDiscovered)
 {
-    /// <summary>Whether the sender's discovery does not return the sender itself, so that no other replica's discovery can be expected to.</summary>
+    /// <summary>Whether the sender is missing from its own discovery results. Other replicas cannot be expected to discover it either.</summary>
     public bool IsUnlisted { get; init; }
 
     /// <summary>In a request, the address that was dialed.</summary>
     public string Dialed { get; init; } = "";
 
-    /// <summary>In a request, the process that responds at <see cref="Dialed"/> but not at the address that it advertises; else 0.</summary>
+    /// <summary>
+    /// In a request, the run number of the process that responds at <see cref="Dialed"/> but not at its advertised address; otherwise 0.
+    /// </summary>
     public long TranslatedRun { get; init; }
 }

@@ -13,7 +13,7 @@ internal sealed class WaitReasons(IPeerPort port)
     // Ticks before the same message is logged again.
     private const int RepeatTicks = 600;
 
-    // A restart, a rescheduled pod or a rebooted machine is back by then.
+    // Ticks after which a loss counts as lasting. A restarted process, a rescheduled pod or a rebooted machine returns sooner.
     private const int LastingLossTicks = 600;
 
     private long? _lostAt;
@@ -23,14 +23,14 @@ internal sealed class WaitReasons(IPeerPort port)
     /// <summary>What the node is waiting for, or empty if it is not waiting.</summary>
     public string Waiting { get; private set; } = "";
 
-    /// <summary>The sentence for a node that has an objection to any bootstrap.</summary>
+    /// <summary>The message for a node that objects to any bootstrap.</summary>
     public static string Objection(PeerReport own) => $"It cannot bootstrap a cluster: {own.Objection}.";
 
-    /// <summary>The sentence for a replica that responds, but not at the address that it advertises.</summary>
+    /// <summary>The message for a replica that responds, but not at the address that it advertises.</summary>
     public static string Unreachable(PeerReport other) => $"Member {other.Node} advertises {other.Address} but is unreachable there. If this "
         + "persists, set Address on that replica to an address that the other replicas can reach.";
 
-    /// <summary>The sentence for recorded addresses that are not used.</summary>
+    /// <summary>The message for recorded addresses that are not used.</summary>
     public static string Withheld(IReadOnlyCollection<KeyValuePair<NodeId, string>> peers) =>
         $"It does not contact {PeerText.List(peers, static peer => PeerText.Member(peer.Key, peer.Value))}, because its own discovery (Peers) "
         + "does not lead there. Either they are down or have moved, or this data directory is a copy from another deployment, which stays separate.";
@@ -61,7 +61,7 @@ internal sealed class WaitReasons(IPeerPort port)
             + $"({newest.Last}), so {QuorumLoss.Recovery("that member")} All replicas then need the new ClusterId.";
     }
 
-    /// <summary>The advice for a node that the leader has yet to reach.</summary>
+    /// <summary>The advice for a node that the leader has not reached yet.</summary>
     public static string AddressAdvice(PeerReport own) => $"If the leader cannot reach this replica at {own.Address}, set Address.";
 
     /// <param name="waiting">What the node is waiting for, or empty.</param>

@@ -33,7 +33,7 @@ public sealed class CommandApplier(
     private LogIndex _applied = applied;
     private LogFormat _format = LogFormat.First;
 
-    // The index of the command that the state machine last reported it was applying, or -1.
+    // The batch index of the command that the state machine is applying, as it last reported, or -1.
     private int _begun = -1;
 
     /// <summary>Applies entries in order and returns the results of this node's own proposals among them.</summary>
@@ -121,7 +121,8 @@ public sealed class CommandApplier(
         _results.Add(default);
     }
 
-    // A log that was reset may lack the configuration that enabled attestation. The format to hash in is then unknown.
+    // Skips the slice unless the active format enables attestation. A log that was reset may lack the configuration that enabled it, and the format
+    // to hash in is then unknown.
     private void Attest(LogPosition position, ReadOnlyMemory<byte> from)
     {
         if (attest is null || _format.Library < LibraryFormat.Attestations)

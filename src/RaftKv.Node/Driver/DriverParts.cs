@@ -4,7 +4,7 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>
 /// The parts of a driver, one for each job and folder. They submit work through the <see cref="DriverContext"/> and return results to their caller.
-/// Events pass from one part to another only through the driver's top-level classes, which alone see all parts.
+/// Events pass from one part to another only through the driver's top-level classes, because only those see all parts.
 /// </summary>
 internal sealed class DriverParts(DriverContext context, RaftStatus start)
 {

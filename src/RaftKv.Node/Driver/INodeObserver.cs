@@ -23,7 +23,9 @@ public interface INodeObserver
         // Optional: for logging and metrics.
     }
 
-    /// <summary>This member is configured to bootstrap the group, but the group already exists without it. The member waits to be added.</summary>
+    /// <summary>
+    /// This member is configured to bootstrap the group, but the group already exists and does not include it. The member waits to be added.
+    /// </summary>
     /// <param name="members">The group's members.</param>
     void NotAdmitted(Configuration members)
     {
@@ -95,7 +97,7 @@ public interface INodeObserver
 
     /// <summary>The state machine has reported damage (<see cref="IDamageAwareMachine.Damage"/>).</summary>
     /// <param name="damage">The file, the offset and the defect.</param>
-    /// <param name="isRebuilt">Whether the state is now rebuilt. It is not while this member is the only voter that stores data.</param>
+    /// <param name="isRebuilt">Whether a rebuild of the state starts now. False while this member is the only voter that stores data.</param>
     internal void DamageReported(string damage, bool isRebuilt)
     {
         // Optional.

@@ -3,8 +3,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Tracks the Readys that the log still uses, which it does until it responds. Their messages need no tracking, provided that the transport does not
-/// retain them after sending. The core itself tracks the entries to be applied.
+/// Tracks the Readys that the log is still using. The log uses a Ready until it reports the Ready as persisted. Messages need no tracking, provided
+/// that the transport does not retain them after sending. The core itself tracks the entries to be applied.
 /// </summary>
 internal sealed class InFlightReadys(RaftCore core)
 {

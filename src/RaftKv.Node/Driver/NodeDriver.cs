@@ -208,7 +208,7 @@ public sealed class NodeDriver
     {
         switch (input)
         {
-            // Safe to drop: whatever is lost during an installation is repeated when the core resumes.
+            // Safe to drop during an installation: the report is repeated after the core resumes.
             case PeerGoneInput when _parts.Transfer.IsUnderWay:
                 break;
             case MessagesInput arrived:
@@ -350,7 +350,7 @@ public sealed class NodeDriver
             _unreachable.Add(from);
     }
 
-    // The election timeout exists to give a current leader time to make contact. A sole voter has no such leader to wait for.
+    // A sole voter campaigns immediately. The election timeout only gives a current leader time to make contact, and there can be no such leader.
     private void CampaignAtOnceWhenAlone(RaftStatus start)
     {
         if (start.Configuration.Voters is not [var voter] || start.Configuration.IsJoint || voter != start.Self)

@@ -16,7 +16,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, StopCo
 
     private readonly CatchUp _catchUp = parts.Requests.CatchUp;
 
-    // Latches, so that a serving member does not become unready because it is about to be promoted.
+    // Stays true once set, so that a serving member does not become unready because it is about to be promoted.
     private bool _wasCounted;
     private string? _loggedImpasse;
     private string _leaderless = NoLeader;
@@ -64,7 +64,8 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, StopCo
             context.Observer.Stalled(_loggedImpasse = Impasse);
     }
 
-    // Called only after catching up, so the committed configuration does not predate a lost disk.
+    // Whether the committed configuration gives this member its intended role. Called only after catching up, so that the configuration is not older
+    // than the loss of a disk.
     private bool IsCounted()
     {
         (NodeId self, Configuration committed) = (context.Options.Self, context.Core.ConfigurationAt(context.Core.Commit));

@@ -83,8 +83,8 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     }
 
     /// <summary>
-    /// Distrusts a state in which damage was found. The only voter that stores data continues to serve the undamaged parts, because no other
-    /// member could lead meanwhile.
+    /// Marks the state as untrusted if damage was found in it. If this member is the only voter that stores data, it continues to serve the undamaged
+    /// parts, because no other member could lead meanwhile.
     /// </summary>
     public void CheckForDamage()
     {
@@ -101,7 +101,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         }
         else if (context.Options.IsApplyHalted?.Invoke() == true)
         {
-            // The last other voter has left since the batch failed.
+            // Stop: applying has halted, and the last other voter has left since the batch failed, so no rebuild is possible.
             stopping.Stop(StopReasons.From(damage));
         }
     }
@@ -110,7 +110,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
     public static bool CanRebuild(Configuration members, NodeId self) =>
         members.Members().Any(member => member != self && members.IsVoter(member) && !members.IsWitness(member));
 
-    /// <summary>Begins to rebuild a distrusted state, unless this member leads.</summary>
+    /// <summary>Begins to rebuild an untrusted state, unless this member is the leader.</summary>
     public void IsolateIfDistrusted()
     {
         if (!_attestation.IsDistrusted || stopping.Reason is not null || context.State.Role == Role.Leader)
@@ -130,7 +130,7 @@ internal sealed class RepairCoordinator(DriverContext context, DriverParts parts
         rebuild.Begin();
     }
 
-    // Fails the pending requests, which would otherwise use the distrusted state. A leader continues until another member takes over.
+    // Fails the pending requests, which would otherwise use the untrusted state. A leader continues until another member takes over.
     private void StopServing()
     {
         parts.Requests.Proposals.Stop(StopReasons.Rebuilding());

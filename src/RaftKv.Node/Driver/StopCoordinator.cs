@@ -22,7 +22,10 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
     /// <summary>Whether the application has begun to shut down.</summary>
     public bool IsDraining => _drainingSince is not null;
 
-    /// <summary>Whether a draining member has handed over what it can, so that no other member needs to connect to it any more.</summary>
+    /// <summary>
+    /// Whether a draining member has handed over its leadership and voter role as far as possible, so that no other member needs to connect to it any
+    /// more.
+    /// </summary>
     public bool IsHandedOver => _drainingSince is { } since && (_state.Tick >= _graceEndsAt || parts.Repair is not null
         || (!parts.Autopilot.HoldsQuorum
             && (parts.Autopilot.IsSettled || _requests.CatchUp.IsCutOff || _state.Tick - since >= context.Options.StopTicks)));
@@ -92,7 +95,7 @@ internal sealed class StopCoordinator(DriverContext context, DriverParts parts)
 
     /// <summary>
     /// Advances a requested stop. Requests that no leader has accepted are rejected, because they could wait for long. The member then waits, in
-    /// order, for other members that shut down to drain, for its sent requests to complete, for its vote to move to a learner (with automatic
+    /// order, for other members that shut down to drain, for its sent requests to complete, for a learner to replace it as a voter (with automatic
     /// membership), and for the others to have a leader.
     /// </summary>
     public void GoOn()

@@ -91,8 +91,8 @@ public enum RaftKvError : byte
     AccessDenied,
 
     /// <summary>
-    /// After the membership change, the reachable voters would be no quorum. Start or remove the unreachable members first, or override the check
-    /// with <c>MembershipChange.Force</c>.
+    /// After the membership change, the reachable voters would not form a quorum. Start or remove the unreachable members first, or override the
+    /// check with <c>MembershipChange.Force</c>.
     /// </summary>
     UnhealthyCluster,
 

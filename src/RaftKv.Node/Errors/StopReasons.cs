@@ -16,8 +16,8 @@ internal static class StopReasons
         new($"Member {node} was removed from the cluster.", WriteOutcome.NotApplied) { Error = RaftKvError.Removed };
 
     /// <summary>
-    /// A leader never sends a commit index beyond what a member has acknowledged, so a member that lacks that index has lost acknowledged entries. A
-    /// wiped disk would have a new incarnation instead.
+    /// The error for a member that has lost acknowledged entries. A leader never sends a commit index beyond what a member has acknowledged, so a log
+    /// that lacks that index proves the loss. A wiped disk would have a new incarnation instead.
     /// </summary>
     public static RaftKvException OlderCopy(NodeId node) => new(
         $"The disk of member {node} holds less than the member acknowledged: it was replaced by an older copy, or it lost writes that it "
@@ -52,7 +52,7 @@ internal static class StopReasons
         "The member's state is damaged or has diverged, and is being rebuilt from another member's. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
-    /// <summary>The state keeps diverging. Rebuilding it forever would hide the cause.</summary>
+    /// <summary>The error for a state that keeps diverging. The member stops, because endless rebuilds would hide the cause.</summary>
     /// <param name="node">The member.</param>
     /// <param name="position">The entry at which the states were compared.</param>
     /// <param name="slice">A description of the slice.</param>

@@ -7,19 +7,19 @@ namespace RaftKv.Node.Limits;
 /// read the totals.
 /// </summary>
 /// <remarks>
-/// Half of the budget is shared on demand. A group may take only as much of it as it leaves for others, so several stuck groups still leave some
+/// Half of the budget is shared on demand. A group may take at most half of what other groups have left, so several stuck groups still leave some
 /// free. The other half is divided equally, and guarantees that each group can keep entries for its followers and apply a page of at least one entry.
 /// </remarks>
 /// <param name="heldBytesMax">The limit for entries that are already on disk.</param>
 /// <param name="unwrittenBytesMax">The limit for entries that are not yet on disk.</param>
-/// <param name="pieceBytesMax">The most that a core accepts at a time. It accepts all of that if any memory is left.</param>
+/// <param name="pieceBytesMax">The most bytes that a core accepts at a time. It accepts that many as long as any memory is left.</param>
 internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, long pieceBytesMax)
 {
-    // Every garbage collection copies the entries in memory: with 32 MiB here, a busy node's pauses were eight times as long as with 1 MiB. A
-    // follower that is further behind is served from the log files, which are then still in the page cache.
+    // Kept small, because every garbage collection copies the entries in memory: with 32 MiB, a busy node's pauses were eight times as long as with 1
+    // MiB. A follower that is further behind is served from the log files, which are then still in the page cache.
     private const long WindowBytesMax = 1024 * 1024;
 
-    // A group holds the pages that are being applied, and, in addition to its window, as many bytes that wait to be applied.
+    // A group can hold twice its apply limit: the pages being applied, and as many bytes again that wait to be applied, in addition to its window.
     private const int PartsOfApply = 2;
 
     // The apply limit of a group that has the host to itself.
@@ -31,7 +31,7 @@ internal sealed class EntryMemory(long heldBytesMax, long unwrittenBytesMax, lon
     /// <summary>The limit for entries that are already on disk, in bytes.</summary>
     public long HeldBytesMax => _held.BytesMax;
 
-    /// <summary>The bytes held of entries that are already on disk.</summary>
+    /// <summary>The memory used by entries that are already on disk, in bytes.</summary>
     public long Held => _held.Used;
 
     /// <summary>The limit for entries that are not yet on disk, in bytes.</summary>

@@ -4,9 +4,9 @@ namespace RaftKv.Node.Limits;
 /// Limits the number and total size of a group's requests in flight. At either limit, the next request is rejected before it uses resources.
 /// </summary>
 /// <remarks>
-/// The bytes come from the host's share. No group may hold more of it than it leaves to others, so one stuck group leaves half and a second leaves a
-/// quarter. While requests wait too long, the limits shrink, so that admitted requests complete in time and the rest fail immediately. Otherwise
-/// every request in a long queue would time out. The limits grow back when the backlog clears.
+/// The bytes come from the host's share. A group may use at most half of what other groups have left, so one stuck group leaves half of the share and
+/// two leave a quarter. While requests wait too long, the limits shrink, so that admitted requests complete in time and the rest fail immediately.
+/// Otherwise every request in a long queue would time out. The limits grow back when the backlog clears.
 /// </remarks>
 internal sealed class RequestLimit(long countMax, MemoryShare memory)
 {

@@ -3,7 +3,7 @@ using System.ComponentModel;
 namespace RaftKv.Node;
 
 /// <summary>
-/// Lets the node save thread switches for the key-value state machine. Both methods are called on the node's loop, so they must not wait.
+/// Lets the node save thread switches for the key-value state machine. Both methods are called on the node's loop, so they must not block.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public interface IApplyHints

@@ -2,12 +2,12 @@ using RaftKv.Storage;
 
 namespace RaftKv.Node;
 
-/// <summary>A state machine that knows when its state is damaged, and that can install a snapshot even after the damage has failed a batch.</summary>
+/// <summary>A state machine that detects damage to its state, and can install a snapshot even after the damage has caused a batch to fail.</summary>
 internal interface IDamageAwareMachine : ISnapshotMachine
 {
     /// <summary>
-    /// Damage that any reader or writer has found in the state; null if there is none, and again after <see cref="IMachineReceiver.Install"/>. The
-    /// node reads it with every tick, so it must not wait.
+    /// Damage that any reader or writer has found in the state; null if there is none. <see cref="IMachineReceiver.Install"/> resets it to null. The
+    /// node reads it at every tick, so it must not block.
     /// </summary>
     StorageCorruptException? Damage { get; }
 }

@@ -33,7 +33,7 @@ public interface IMachineSnapshot : IDisposable
     /// <value>Bytes; null if the size is unknown until the end.</value>
     long? Length { get; }
 
-    /// <summary>Reads at an offset, which is where the last read ended or an earlier one began.</summary>
+    /// <summary>Reads at an offset. The offset is either the end of the last read or the start of an earlier read.</summary>
     /// <param name="offset">Bytes from the beginning.</param>
     /// <param name="destination">The buffer. Fill it completely, unless the snapshot ends first.</param>
     /// <returns>The number of bytes read. It is less than requested only at the end.</returns>

@@ -13,8 +13,8 @@ namespace RaftKv.Node.Driver;
 public sealed record MemberNotice(GroupId Group, LogIndex Index, bool IsCommitted, Configuration Configuration)
 {
     /// <summary>
-    /// Whether the sender has a committed configuration without the given node. A sender that has an empty log, or has discarded a damaged one, knows
-    /// no members. Its notice proves nothing, whatever its index.
+    /// Whether the sender has a committed configuration without the given node. False at any index if the sender knows no members, because its log is
+    /// empty or was discarded.
     /// </summary>
     internal bool Excludes(NodeId node) => IsCommitted && !Configuration.Voters.IsEmpty && !Configuration.IsMember(node);
 }

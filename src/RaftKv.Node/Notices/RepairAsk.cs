@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>A request for entries from a member with a damaged log.</summary>
+/// <summary>A request for missing entries, sent by a member whose log is damaged.</summary>
 /// <param name="group">The group.</param>
 /// <param name="hole">The missing entries.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>The digest that a majority of the voters that store data has reported, sent by the leader to a member.</summary>
+/// <summary>The majority's digest, which the leader sends to a member. The majority is counted among the voters that store data.</summary>
 /// <param name="group">The group.</param>
 /// <param name="position">The attestation entry that specifies the slice.</param>
 /// <param name="digest">The majority's digest; not empty.</param>

@@ -10,14 +10,14 @@ namespace RaftKv.Node.Persistence;
 /// </summary>
 internal static class DamageRecords
 {
-    // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was set aside.
+    // The state of this pseudo-group is an 8-byte number, and 1 byte that is 1 if the previous log was quarantined (renamed).
     private const long NoteGroup = long.MaxValue;
     private const int NoteBytes = 9;
 
-    /// <summary>Marks the doubtful groups in the log, and records whether a whole group may have been lost.</summary>
+    /// <summary>Marks the groups that may have lost an unknown amount of data, and records whether a whole group may have been lost.</summary>
     /// <param name="log">The log, just opened.</param>
     /// <param name="number">A random number for this opening of the log.</param>
-    /// <param name="hasSetAside">Whether log files were set aside and still exist.</param>
+    /// <param name="hasSetAside">Whether quarantined (renamed) log files still exist.</param>
     /// <exception cref="Storage.StorageException">The log cannot be written.</exception>
     public static void Write(WriteAheadLog log, long number, bool hasSetAside)
     {
@@ -43,7 +43,7 @@ internal static class DamageRecords
         log.Append(batch);
     }
 
-    /// <summary>Whether an earlier log was set aside, so that it may have held a group that is missing here.</summary>
+    /// <summary>Whether an earlier log was quarantined as unreadable. It may have contained a group that this log lacks.</summary>
     internal static bool IsLost(WriteAheadLog log) => log.State(NoteGroup) is { Length: NoteBytes } note && note.Span[^1] == 1;
 
     /// <summary>Returns the epoch for a group that is not in the log. It changes after any damage that may have destroyed a whole group.</summary>

@@ -80,8 +80,8 @@ public sealed class EntryRepair
         };
     }
 
-    // The core treats this configuration as committed. With an identity that only a deposed leader appended, the members that should help would take
-    // it for another cluster's.
+    // Returns the newest configuration, but with the committed identity, because the core treats the result as committed. An identity that only a
+    // deposed leader appended would make the other members mistake this one for a member of another cluster.
     private Configuration NewestWithIdentityAt(LogIndex committed)
     {
         Configuration newest = _group.NewestReadable(_group.LastConfiguration);
@@ -93,7 +93,8 @@ public sealed class EntryRepair
     }
 
     /// <summary>
-    /// Whether the readable part of a damaged log shows that this member was removed. It then needs no entries, and might get none.
+    /// Whether the readable part of a damaged log shows that this member was removed. A removed member needs no repair, and the other members might
+    /// not serve one.
     /// </summary>
     /// <param name="self">This member's ID.</param>
     /// <param name="machineApplied">The last command that the state machine has applied, which is therefore committed.</param>
@@ -117,7 +118,7 @@ public sealed class EntryRepair
         }
         catch (Storage.StorageCorruptException)
         {
-            // The configuration at that position is among the missing entries.
+            // The log cannot be released, because the configuration at that position is among the missing entries.
             return false;
         }
         _group.LookForDamage();

@@ -48,8 +48,8 @@ public sealed class EntryStore
     internal NewClusterLog NewClusterLog { get; }
 
     /// <summary>
-    /// Returns the incarnation that the group's messages carry. It differs from the process's if the group's log has been lost since that was
-    /// generated.
+    /// Returns the incarnation that the group's messages carry. It differs from the process's incarnation if the group's log has been lost since that
+    /// incarnation was generated.
     /// </summary>
     /// <param name="host">The process's incarnation.</param>
     public long Incarnation(long host)
@@ -75,7 +75,7 @@ public sealed class EntryStore
         Replacement.Settle(machineApplied);
         (WriteAheadLog log, long number) = (_group.Log, _group.Number);
         LogPosition start = _group.State.Base;
-        // A crash may have interrupted the release of the log's prefix.
+        // Finish releasing the log's prefix, in case a crash interrupted that.
         if (log.FirstIndex(number) <= start.Index.Value)
             log.Release(number, start.Index.Value);
         LogIndex last = LogIndex.Max(start.Index, new LogIndex(log.LastIndex(number)));

@@ -131,7 +131,7 @@ internal sealed class GroupLog
         bool areFounders = present.Identity != 0
             ? !present.HasChanged
             : areKept && Array.TrueForAll(all, configuration => configuration.Members().AsSpan().SequenceEqual(members));
-        // A member that ever had peers has an address on record.
+        // A member that has ever had peers has a recorded address, so a sole member without an address has always been alone.
         bool wasAlwaysAlone = members.Length == 1 && present.AddressOf(first) is null;
         return new LoggedMembers(all, areFounders || wasAlwaysAlone);
     }
@@ -145,7 +145,7 @@ internal sealed class GroupLog
             if (index <= State.HardState.Commit && TryConfigurationAt(index)?.IsMember(member) == true)
                 return index;
         }
-        // An initial member that has never received an entry may never have belonged to the group.
+        // An initial member counts as admitted only once it has received an entry. Before that, it may never have belonged to the group.
         bool hasTakenPart = State.Base.Index > LogIndex.Zero || Log.LastIndex(Number) > 0;
         return hasTakenPart && State.Configuration.IsMember(member) ? State.Base.Index : null;
     }
@@ -174,7 +174,7 @@ internal sealed class GroupLog
     private static NodeState Decode(ReadOnlyMemory<byte> stored) => NodeState.Decode(stored.Span)
         ?? throw Damaged("The state in the log was written by an unsupported version.");
 
-    // If the redirect is doubtful, so is the group.
+    // Follows a redirect to the group's new number. If the redirect may have lost data (IsDoubtful), the group is marked the same way.
     private void FollowTo(long number)
     {
         bool isDoubtful = State.IsDoubtful;

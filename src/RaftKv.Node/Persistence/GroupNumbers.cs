@@ -45,7 +45,8 @@ internal static class GroupNumbers
     }
 
     /// <summary>
-    /// Releases entries under numbers that no group uses any more. A crash may have come between recording a move and releasing them.
+    /// Releases entries under numbers that no group uses any more. They remain if a crash occurs after a move is recorded but before they are
+    /// released.
     /// </summary>
     public static void ReleaseAbandoned(WriteAheadLog log)
     {

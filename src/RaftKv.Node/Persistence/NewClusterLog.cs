@@ -33,7 +33,7 @@ internal sealed class NewClusterLog(GroupLog group)
         LogPosition position = new(new Term(Math.Max(restored.HardState.Term.Value, lastTerm.Value) + 1), restored.Last.Next);
         Entry entry = new(position, EntryKind.Configuration, ConfigurationCodec.Encode(sole));
         batch.AddEntry(group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);
-        // Clear the distrust, because no other member is left that could provide a better state.
+        // Trust the state again, because no other member is left that could provide a better one.
         group.State = group.State.After([entry]) with
         {
             HardState = new HardState(position.Term, self, position.Index),

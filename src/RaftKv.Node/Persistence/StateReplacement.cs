@@ -71,7 +71,7 @@ public sealed class StateReplacement
             || (index >= log.FirstIndex(number) && index <= log.LastIndex(number) && log.Tag(number, index) == position.Term.Value);
         LogIndex[] following = [.. _group.State.ConfigurationEntries.Where(entry => holds && entry > position.Index)];
         _batch.Clear();
-        // Overwriting an entry truncates all later ones, and the release below removes the rest.
+        // Truncate the log by overwriting one entry, which removes all later entries. The release below removes the earlier ones.
         if (!holds && index <= log.LastIndex(number))
             _batch.AddEntry(number, Math.Max(index, log.FirstIndex(number)), position.Term.Value, (byte)EntryKind.Noop, []);
         // Adopt the snapshot's term if it is newer. This member has not voted in that term.
@@ -94,7 +94,9 @@ public sealed class StateReplacement
         _group.LookForDamage();
     }
 
-    /// <summary>Calls <see cref="Settle"/>, and then lets an empty state machine be rebuilt from the log, if no entry has been released.</summary>
+    /// <summary>
+    /// Calls <see cref="Settle"/>. Then, if the state machine is empty and no entry has been released, lets the state be rebuilt from the log.
+    /// </summary>
     internal void SettleDistrust(LogPosition machine)
     {
         Settle(machine);
@@ -107,14 +109,14 @@ public sealed class StateReplacement
     {
         if (_group.State.Installing is not { } pending)
             return;
-        // An untrusted state may be as new as the snapshot, so its position proves nothing, unless the log ends before the snapshot.
+        // An untrusted state may be as new as the snapshot, so its position proves the installation only if the log ends before the snapshot.
         bool isOld = _group.State.IsDistrusted && pending.Position.Index.Value <= _group.Log.LastIndex(_group.Number);
         bool isThere = machineApplied.Index >= pending.Position.Index;
         if (isThere && !isOld)
             End();
         else
             _group.State = _group.State with { Installing = null };
-        // Neither the old state nor the new one: the disk has lost part of the installed snapshot.
+        // A position between the old state and the new one means that the disk has lost part of the installed snapshot.
         bool isBetween = machineApplied.Index < pending.Position.Index && machineApplied.Index > _group.State.Base.Index
             && machineApplied.Index.Value > _group.Log.LastIndex(_group.Number);
         if (isBetween)

@@ -40,8 +40,8 @@ internal static class ConfiguredList
         return string.Join(',', entries.Select(entry => withKeys ? $"{entry.Key}={entry.Value}" : entry.Value ?? entry.Path));
     }
 
-    // Kept for released callers of Get<KeyValueStoreOptions>(). That binder passes only a section, which has no public way to its sources. Without
-    // them the setting is reported as ambiguous.
+    // Finds a section's configuration sources, for existing callers of Get<KeyValueStoreOptions>(). That binder passes only the section, and no
+    // public API leads from a section to its sources. If they cannot be found, the setting is reported as ambiguous.
     private static IConfigurationProvider[] SourcesOf(IConfigurationSection section)
     {
         try

@@ -1,9 +1,9 @@
 namespace RaftKv;
 
-/// <summary>Finds paths that the file system would accept as the name of a local folder, although their author meant something else.</summary>
+/// <summary>Detects paths that were not meant as a local folder, although the file system would accept them as one.</summary>
 internal static class PathText
 {
-    /// <summary>Returns a sentence that names the setting and says what to write, or null if the path means what it says.</summary>
+    /// <summary>Returns an error message that includes the setting and the correction, or null if the path is a plain local path.</summary>
     public static string? Mistake(string setting, string? path)
     {
         if (string.IsNullOrWhiteSpace(path))
@@ -13,14 +13,16 @@ internal static class PathText
         return Problem(path) is { } problem ? $"{setting} is '{UrlText.RedactOne(path).ReplaceLineEndings("\\n")}', which {problem}." : null;
     }
 
-    /// <summary>The same, but a path that exists is accepted: an earlier release may have stored data under that literal name.</summary>
+    /// <summary>
+    /// Checks a path in the same way, but accepts it if it exists, because an earlier release may have stored data under that literal name.
+    /// </summary>
     /// <param name="setting">The name of the setting.</param>
     /// <param name="path">Its value.</param>
     /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
     public static string? MistakeUnlessPresent(string setting, string? path, string root = "") =>
         Mistake(setting, path) is { } mistake && !Path.Exists(Path.Combine(root, path!)) ? mistake : null;
 
-    /// <summary>A path as it may be printed: without the secret of a URL or connection string that was given in its place.</summary>
+    /// <summary>Returns a path that is safe to print. If the value is a URL or a connection string, its secret is removed.</summary>
     public static string? Redact(string? path) => path is null ? null : IsConnectionString(path) ? "…" : UrlText.RedactOne(path);
 
     /// <summary>Whether a path is a folder or lies below it. Symbolic links are not followed.</summary>
@@ -45,7 +47,7 @@ internal static class PathText
 
     private static bool IsOfWindows(string path) => path is ['\\', '\\', ..] || (path is [_, ':', '\\' or '/', ..] && char.IsAsciiLetter(path[0]));
 
-    // s3://bucket, host:/export or user@host:folder, but not a name with a time such as backup-12:00.
+    // Matches s3://bucket, host:/export and user@host:folder, but not a name with a time such as backup-12:00.
     private static bool IsRemote(string path) => path.Split('/', '\\') is [var first, .. var rest]
         && ((first is [_, .., ':'] && rest.Length > 0)
             || (first.IndexOf('@', StringComparison.Ordinal) is > 0 and var at && first.IndexOf(':', at) > 0));

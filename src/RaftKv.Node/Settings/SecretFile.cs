@@ -10,7 +10,9 @@ internal static class SecretFile
 
     private static readonly string[] Extensions = [".pem", ".key", ".crt", ".cer", ".crl", ".pub", ".txt"];
 
-    /// <summary>Returns a sentence if the setting names no file, otherwise null. It includes the value only if that is evidently a path.</summary>
+    /// <summary>
+    /// Returns an error message if the file does not exist, and otherwise null. The message includes the value only if it is clearly a path.
+    /// </summary>
     /// <param name="setting">The name of the setting.</param>
     /// <param name="path">Its value, as the user wrote it. Null is accepted.</param>
     /// <param name="root">The folder at which a relative path begins; empty for the current directory.</param>
@@ -19,12 +21,12 @@ internal static class SecretFile
         : IsEvidentlyPath(path, root) ? $"{setting} is '{path}', but that file does not exist or is not accessible."
         : $"{setting} is not the path of an existing file. Write the file's path, not its content. The value is not shown, as it may be a secret.";
 
-    /// <summary>Returns the path if it names a file.</summary>
-    /// <exception cref="FileNotFoundException">It names no file.</exception>
+    /// <summary>Returns the path if the file exists.</summary>
+    /// <exception cref="FileNotFoundException">The file does not exist.</exception>
     public static string Require(string setting, string path) =>
         Mistake(setting, path) is { } mistake ? throw new FileNotFoundException(mistake) : path;
 
-    // Base64 contains slashes and may begin with one, so a folder counts only if it exists and is not the root.
+    // A slash alone does not prove a path, because Base64 contains slashes and may begin with one. The folder must exist and not be the root.
     private static bool IsEvidentlyPath(string path, string root) =>
         path.Length <= LengthMax && !path.Any(char.IsControl) && !path.Contains("-----", StringComparison.Ordinal)
         && (Extensions.Contains(Path.GetExtension(path), StringComparer.OrdinalIgnoreCase)

@@ -13,7 +13,7 @@ internal sealed class SettingAttribute : Attribute
     /// <summary>Whether 0 is valid too.</summary>
     public bool OrZero { get; set; }
 
-    /// <summary>The range in words. The default states the numbers, which does not suit durations.</summary>
+    /// <summary>The valid range as text for messages. By default the raw numbers are printed, which does not suit durations.</summary>
     public string? Wanted { get; set; }
 
     /// <summary>The server's flag, without dashes.</summary>

@@ -6,14 +6,14 @@ internal static class UrlText
     /// <summary>Removes the user, the password and the query from each URL in a text, even from one that is malformed.</summary>
     public static string Redact(string text) => string.Join(' ', text.Split(' ').Select(RedactOne));
 
-    /// <summary>The same for a text that is at most one URL, whose secret may contain spaces.</summary>
+    /// <summary>Redacts a text that contains at most one URL, whose secret may contain spaces.</summary>
     public static string RedactOne(string word)
     {
         int start = word.IndexOf(":/", StringComparison.Ordinal);
         if (start < 0)
             return word;
         start += word.AsSpan(start).StartsWith("://") ? 3 : 2;
-        // A password that was not escaped may contain any character, and so may a query.
+        // Cut at the last @, because an unescaped password may contain any character. After a ?, the @ may be in the query, so hide everything.
         int at = word.LastIndexOf('@');
         int query = word.IndexOf('?', start);
         if (query >= 0 && query < at)

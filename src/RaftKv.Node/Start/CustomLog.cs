@@ -8,8 +8,8 @@ namespace RaftKv.Node.Start;
 
 /// <summary>The application's <see cref="ILogStore"/>, verified to belong to a data directory.</summary>
 /// <remarks>
-/// The identity in the data directory records the log in the store, for the same reason as with a <see cref="LogDirectory"/>. Writing it is the
-/// commit point of a move: before it the log in <c>wal</c> is valid, and after it the copy.
+/// The identity file in the data directory records which log is in the store, for the same reason as with a <see cref="LogDirectory"/>. Writing that
+/// file is the commit point of a move. Until then the log in <c>wal</c> is valid, and afterwards the copy is.
 /// </remarks>
 internal sealed class CustomLog : IDisposable
 {
@@ -142,7 +142,7 @@ internal sealed class CustomLog : IDisposable
 
     private bool Copy(WriteAheadLog inner)
     {
-        // A copy of a damaged log would look intact.
+        // Refuse to move a damaged log, because its copy would look intact.
         if (inner.Recovery.DoubtfulGroups.Count > 0 || inner.Recovery.MayLackGroups)
         {
             throw new StorageIoException(

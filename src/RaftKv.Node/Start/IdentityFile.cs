@@ -53,7 +53,7 @@ internal static class IdentityFile
     /// <summary>Durably writes the identity that will replace the current one.</summary>
     public static void Announce(IStorageDirectory directory, NodeIdentity next) => Write(directory, next, NextName);
 
-    /// <summary>Replaces the current identity with the announced one.</summary>
+    /// <summary>Replaces the current identity with the pending one in <c>identity.next</c>.</summary>
     public static void TakeNext(IStorageDirectory directory)
     {
         directory.Rename(NextName, Name);
@@ -65,7 +65,7 @@ internal static class IdentityFile
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
     public static NodeIdentity? Read(IStorageDirectory directory) => Read(directory, Name);
 
-    /// <summary>Reads the identity that was announced; null when none was.</summary>
+    /// <summary>Reads the pending identity from <c>identity.next</c>. Returns null if there is none.</summary>
     /// <exception cref="StorageCorruptException">The file is damaged.</exception>
     /// <exception cref="RaftKvException">The directory was written by a later version.</exception>
     public static NodeIdentity? ReadNext(IStorageDirectory directory) => Read(directory, NextName);

@@ -35,8 +35,8 @@ internal static class InitialConfiguration
     }
 
     /// <summary>
-    /// Returns the configuration of a group that starts from existing state. If it continues another system's log, all members were prepared by a
-    /// build that supports that, so the newest format is active immediately.
+    /// Returns the configuration of a group that starts from existing state. If it continues another system's log, the newest format is active
+    /// immediately, because all members were prepared by a build that supports such a migration.
     /// </summary>
     public static Configuration Of(FoundedGroup group, RaftNodeOptions options)
     {

@@ -4,8 +4,8 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Start;
 
 /// <summary>
-/// Compares the configured members with those recorded in an existing directory. It rejects a list that could bootstrap a second cluster, which is a
-/// list in which at least half of the members are not recorded.
+/// Compares the configured members with those recorded in an existing directory. It rejects the list if at least half of its members are not
+/// recorded, because they could bootstrap a second cluster.
 /// </summary>
 /// <remarks>
 /// The check applies only while the group still has its initial members. After any addition or removal the list is ignored, because it may be the
@@ -25,7 +25,7 @@ internal static class InitialMembersCheck
         if (record is not { AreFounders: true } || options.AutomaticVoters > 0)
             return;
 
-        // A member that has replaced its disk may have installed a snapshot from the time when the group had only its first members.
+        // Skip the check after a disk replacement: the member may have installed an old snapshot that lists only the initial members.
         if (!record.Present.Admits(options.NodeId, disk))
             return;
         NodeId[] members = record.Present.Members();

@@ -6,8 +6,8 @@ namespace RaftKv.Node.Start;
 /// <summary>The directory with a member's log files, verified to belong to its data directory.</summary>
 /// <remarks>
 /// A member that started a new log because a disk was not mounted would forget its votes and acknowledgements. So the identity in the data directory
-/// records that the log is elsewhere, and <see cref="LogOwner"/> records there whose log it is. Writing the identity is the commit point of a move:
-/// before it the log in <c>wal</c> is valid, and after it the copy.
+/// records that the log is elsewhere, and a <see cref="LogOwner"/> file in the log directory records whose log it is. Writing the identity is the
+/// commit point of a move. Until then the log in <c>wal</c> is valid, and afterwards the copy is.
 /// </remarks>
 internal sealed class LogDirectory : IDisposable
 {
@@ -83,7 +83,7 @@ internal sealed class LogDirectory : IDisposable
         // An operator has moved the log back into the data directory.
         if (LogOwner.Read(inner) is not null && (files is null || LogOwner.Read(files) is null))
             return null;
-        // Operations on a copy of a data directory must not touch the original's log.
+        // Refuse a copied or moved data directory, because operations on a copy must not touch the original's log.
         if (files is not null && LogOwner.Read(files) is { } owner && owner.Incarnation == identity.Incarnation && owner.DataDirectory != root.Path)
         {
             throw DirectoryErrors.Wrong($"The log in {place.Path} was last used with {owner.DataDirectory}, of which {root.Path} is a copy or the "
@@ -96,12 +96,12 @@ internal sealed class LogDirectory : IDisposable
     public static void DeleteInner(IStorageDirectory root)
     {
         using IStorageDirectory inner = root.OpenDirectory(InnerName);
-        // If it has an owner file, it is a link to the log directory itself.
+        // If the folder has an owner file, it is a link to the log directory itself, and must not be deleted.
         if (LogOwner.Read(inner) is null)
             DeleteLog(inner);
     }
 
-    /// <summary>The names of a log's files, those that were set aside included.</summary>
+    /// <summary>The names of a log's files, including quarantined (renamed) ones.</summary>
     public static string[] LogFiles(IStorageDirectory directory) =>
         [.. directory.List().Where(name => name.Contains(".wal", StringComparison.Ordinal))];
 

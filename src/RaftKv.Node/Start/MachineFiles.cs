@@ -7,13 +7,13 @@ namespace RaftKv.Node.Persistence;
 
 /// <summary>Opens a group's state machine, and recovers if its files are too damaged to open.</summary>
 /// <remarks>
-/// Such files are set aside, and the state is rebuilt from another member, or from the log if that is complete. The log first marks the state as
+/// Such files are renamed, and the state is rebuilt from another member, or from the log if that is complete. The log first marks the state as
 /// untrusted, so whatever is opened after a crash is replaced too.
 /// </remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class MachineFiles
 {
-    /// <summary>The suffix of files that were set aside. Only the latest set is kept.</summary>
+    /// <summary>The suffix that is added to the names of damaged files. Only the latest set of such files is kept.</summary>
     public const string AsideSuffix = ".damaged";
 
     /// <summary>Opens a state machine.</summary>
@@ -21,7 +21,7 @@ public static class MachineFiles
     /// <param name="self">The member.</param>
     /// <param name="directory">Opens the state machine's directory. Called for each attempt.</param>
     /// <param name="open">Opens the state machine, which then owns the directory. If it throws, the directory is disposed of.</param>
-    /// <param name="setAside">Called with the damage after the files have been set aside.</param>
+    /// <param name="setAside">Called with the damage after the files have been renamed.</param>
     /// <exception cref="StorageCorruptException">The files are damaged, and the state cannot be rebuilt. They were not changed.</exception>
     public static IStateMachine Open(
         EntryStore store,

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Persistence;
 
 /// <summary>Opens a member's log, which other members may have to repair.</summary>
 /// <param name="Log">The log.</param>
-/// <param name="Unreadable">Why the previous log was unreadable and has just been set aside, or null if none was.</param>
+/// <param name="Unreadable">Why the previous log was unreadable and has just been quarantined (renamed), or null if it was readable.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unreadable)
 {
@@ -15,12 +15,12 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     private const string AsideSuffix = ".wal.damaged";
 
     /// <summary>
-    /// Opens a log with all intact records, and marks the groups that may have lost data. If not even the log's end can be determined, its files are
+    /// Opens a log with all intact records, and marks the groups that may have lost data. If the log's end cannot be determined, its files are
     /// renamed and a new log is started. Its groups then wait to be readmitted.
     /// </summary>
     /// <param name="directory">The log's directory.</param>
     /// <param name="options">The log's options.</param>
-    /// <param name="others">The number of other members. With fewer than two, they could not readmit this one, so nothing is set aside.</param>
+    /// <param name="others">The number of other members. Fewer than two could not readmit this member, so the log is then never replaced.</param>
     /// <param name="number">A random number for this opening of the log.</param>
     /// <exception cref="StorageException">The log cannot be opened.</exception>
     public static OpenedLog Open(IStorageDirectory directory, WalOptions options, int others, long number)
@@ -41,7 +41,9 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         return Begin(log, unreadable, number, () => directory.List().Any(name => name.Contains(AsideSuffix, StringComparison.Ordinal)));
     }
 
-    /// <summary>The same for a log in a custom log store, which cannot be set aside. The log is closed if this throws.</summary>
+    /// <summary>
+    /// Marks the groups that may have lost data in a custom log store, whose files cannot be renamed. The log is closed if this throws.
+    /// </summary>
     /// <param name="log">The log, just opened.</param>
     /// <param name="others">How many other members there are.</param>
     /// <param name="number">A random number for this opening of the log.</param>
@@ -50,7 +52,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
     {
         ArgumentNullException.ThrowIfNull(log);
 
-        // Recording the damage would overwrite data that an operator might still recover by hand.
+        // Fail before recording the damage, which would overwrite data that an operator might still recover by hand.
         if (others < 2 && log.Recovery.Damage.FirstOrDefault(damage => !damage.LossIsKnown) is { } lost)
         {
             log.Dispose();
@@ -74,7 +76,7 @@ public sealed record OpenedLog(WriteAheadLog Log, StorageCorruptException? Unrea
         }
     }
 
-    // Rename the newest file first. After a crash, the remaining files are then an incomplete log, and are set aside at the next start.
+    // Rename the newest file first. After a crash, the remaining files are then an incomplete log, and are renamed at the next start.
     private static void SetAside(IStorageDirectory directory)
     {
         foreach (string name in directory.List().Where(name => name.EndsWith(Suffix, StringComparison.Ordinal)).Reverse())

@@ -13,7 +13,7 @@ internal static class ServerDirectory
             return;
         bool isServers = HoldsEtcd(path) || Holds(path, "member", "raftkv", ServerIdentity)
             || (Holds(path, ServerIdentity) && Holds(path, "raftkv", IdentityFile.Name));
-        // A restore for several members writes a directory for each.
+        // Check the subdirectories too, because a restore for several members writes one for each member.
         if (!isServers && !Directory.EnumerateDirectories(path, "*", new EnumerationOptions()).Take(FoldersMax).Any(HoldsEtcd))
             return;
         throw new RaftKvException(

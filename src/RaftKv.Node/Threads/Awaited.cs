@@ -5,8 +5,8 @@ namespace RaftKv.Node.Threads;
 /// runs on the .NET thread pool.
 /// </summary>
 /// <param name="release">
-/// Called after the result was taken, if the driver completed the request successfully. The driver then has no reference to it, so it can be reused.
-/// A failed or cancelled request may still be in one of the driver's lists.
+/// Called after the result was taken, if the driver completed the request successfully. The driver then has no reference to the request, so the
+/// request can be reused. A failed or cancelled request may still be in one of the driver's lists.
 /// </param>
 internal sealed class Awaited<T>(Action release) : Reply<T>
 {
@@ -29,8 +29,8 @@ internal sealed class Awaited<T>(Action release) : Reply<T>
     /// <summary>Called on a thread that is marked by <see cref="OwnThread"/>.</summary>
     public void Succeed(T result)
     {
-        // A cancellation callback that has run or is running also refers to the request, so the request cannot be reused. Otherwise only this call
-        // can end the wait.
+        // The request is reusable only if its cancellation callback has not started, because the callback refers to it. Only this call can then end
+        // the wait.
         _isFree = !_canBeCancelled || _cancellation.Unregister();
         TrySucceed(result);
     }

@@ -3,17 +3,19 @@ using System.Runtime.CompilerServices;
 namespace RaftKv.Node.Threads;
 
 /// <summary>Runs jobs that may block, apart from the process's thread pool.</summary>
-/// <remarks>A queue adds itself at most once. Any other source of jobs must bound them by <see cref="Waiting"/>.</remarks>
+/// <remarks>
+/// A work queue schedules itself at most once at a time. Any other source of jobs must limit its backlog by checking <see cref="Waiting"/>.
+/// </remarks>
 internal abstract class Executor
 {
     /// <summary>Creates an executor.</summary>
     /// <param name="isHome">Whether a job that awaits with <c>ConfigureAwait(true)</c> resumes on this executor.</param>
     protected Executor(bool isHome) => Home = isHome ? new HomeContext(this) : null;
 
-    /// <summary>How many jobs wait to be run, as of some moment.</summary>
+    /// <summary>The approximate number of jobs that wait to run.</summary>
     public abstract int Waiting { get; }
 
-    /// <summary>The synchronization context that jobs must run in; null if they need none of this executor.</summary>
+    /// <summary>The synchronization context that jobs must run in, or null if this executor does not provide one.</summary>
     protected SynchronizationContext? Home { get; }
 
     public void Add(IPoolWork work) => Add(new Job(static work => ((IPoolWork)work!).Run(), work));
@@ -36,7 +38,7 @@ internal abstract class Executor
         return over.Task;
     }
 
-    /// <summary>Pauses a job without holding a thread. Awaited in place, it resumes on this executor.</summary>
+    /// <summary>Pauses a job without holding a thread. If it is awaited in place (see InPlaceAwait), the job resumes on this executor.</summary>
     /// <param name="length">How long to pause.</param>
     /// <param name="time">The clock.</param>
     /// <param name="stopping">Ends the pause early, without an exception.</param>
@@ -86,7 +88,7 @@ internal abstract class Executor
 
         public void GetResult()
         {
-            // Only the thread changes.
+            // There is no result: the await only switches threads.
         }
     }
 

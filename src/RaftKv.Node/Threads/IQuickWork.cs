@@ -1,6 +1,6 @@
 namespace RaftKv.Node.Threads;
 
-/// <summary>Queued work that takes less time than waking a thread for it. The holder must call exactly one of the two methods.</summary>
+/// <summary>Queued work that takes less time than waking a thread for it. Its recipient must call exactly one of the two methods.</summary>
 internal interface IQuickWork
 {
     /// <summary>Does the work on the caller's thread. Does not throw.</summary>

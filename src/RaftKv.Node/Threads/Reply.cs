@@ -115,7 +115,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
 
     private bool Decide() => Interlocked.Exchange(ref _isDecided, 1) == 0;
 
-    // After the exchange the object belongs to the caller, unless the caller has registered a continuation.
+    // After the exchange, the caller may take the result and reuse the object, so touch it only if a continuation was registered.
     private void End()
     {
         if (Interlocked.Exchange(ref _phase, Over) == Awaited)
@@ -124,7 +124,7 @@ internal abstract class Reply<T> : IValueTaskSource<T>, IValueTaskSource
 
     private void Schedule(bool canRunInline)
     {
-        // These continuations are not application code: one wakes a blocked thread, and the others complete a task, which schedules its own.
+        // Run these inline, because they are not application code: one wakes a blocked thread, and the others complete a task that schedules its own.
         if (_next == _wake || _next == AsTaskContinuation.OfValue<T>.Action || _next == AsTaskContinuation.Action)
             Continue();
         else if (_home is SynchronizationContext context)

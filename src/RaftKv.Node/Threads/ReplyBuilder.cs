@@ -48,8 +48,8 @@ internal struct ReplyBuilder<T>
         where TAwaiter : ICriticalNotifyCompletion
         where TMethod : IAsyncStateMachine => awaiter.UnsafeOnCompleted(Keep(ref method));
 
-    // The first await copies the state machine from the stack into the object. This builder is part of that copy, so it must refer to the object
-    // first.
+    // The first await copies the state machine from the stack into the object. This builder is part of that copy, so _reply must be set before the
+    // copy is made.
     private Action Keep<TMethod>(ref TMethod method)
         where TMethod : IAsyncStateMachine
     {

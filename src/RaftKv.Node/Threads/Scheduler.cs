@@ -13,7 +13,7 @@ internal abstract class Scheduler : TimeProvider
     /// <summary>The synchronization context that <see cref="Enter"/> sets.</summary>
     protected abstract SynchronizationContext? Context { get; }
 
-    /// <summary>Returns the scheduler behind a clock. A clock of the application uses real threads.</summary>
+    /// <summary>Returns the scheduler behind a clock. For a clock that the application provides, that is the scheduler with real threads.</summary>
     public static Scheduler Of(TimeProvider time) => time switch
     {
         Scheduler scheduler => scheduler,
@@ -31,7 +31,7 @@ internal abstract class Scheduler : TimeProvider
     public abstract Task RunAsync(Func<Task> job);
 
     /// <summary>
-    /// Holds the calling thread until a task has ended, so that the caller continues on the same thread. A scheduler with only one thread returns
+    /// Blocks the calling thread until a task has ended, so that the caller continues on the same thread. A scheduler with only one thread returns
     /// immediately, so a caller that needs the result must still await the task.
     /// </summary>
     /// <exception cref="OperationCanceledException">The token was cancelled. The task's own exception is not thrown.</exception>

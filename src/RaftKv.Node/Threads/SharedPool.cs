@@ -10,7 +10,7 @@ internal static class SharedPool<T>
     private static readonly Lock _lock = new();
     private static readonly Stack<T> _kept = new();
 
-    // A thread that completes one request and starts the next needs no lock.
+    // One cached object for each thread, so that a thread that completes one request and starts the next needs no lock.
     [ThreadStatic]
     private static T? _threadLocal;
 

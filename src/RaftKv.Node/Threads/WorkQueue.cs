@@ -65,7 +65,7 @@ internal sealed class WorkQueue<T>(Executor pool, Func<List<T>, ValueTask> work,
     /// <summary>Schedules the queue on its pool.</summary>
     public void Begin() => pool.Add(this);
 
-    /// <summary>Works on the only item on the caller's thread. If more have been queued meanwhile, the pool takes them all.</summary>
+    /// <summary>Processes the only queued item on the caller's thread. If more have been queued meanwhile, the pool processes them all.</summary>
     public void RunHere() => _ = RunAsync(itemsMax: 1);
 
     /// <summary>Rejects new items, and completes when the queued ones have been processed.</summary>

@@ -94,7 +94,7 @@ internal sealed class ConnectionJournal(ILogger logger, NodeId self, TimeProvide
                 return;
             repeated = [.. _lines.Where(line => line.Value.LeftOut > 0)];
             _lines.Clear();
-            // The summary below counts as logging the line.
+            // Start a new interval for these lines, because the summary below counts as logging them.
             foreach ((string line, _) in repeated)
                 _lines[line] = (time.GetTimestamp(), 0);
         }

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Transport;
 internal interface IMemberRegister
 {
     /// <summary>
-    /// A text that says that this member has a cluster's data, for a node with another cluster name. Null while the directory is empty.
+    /// The message that tells a node with another cluster name that this member already has a cluster's data. Null while the directory is empty.
     /// </summary>
     string? Holding { get; }
 

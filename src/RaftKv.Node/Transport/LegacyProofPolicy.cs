@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 /// </remarks>
 internal sealed class LegacyProofPolicy(TimeProvider time)
 {
-    // A member of an earlier release that knows of this one has dialed it by then.
+    // How long to wait for a member of an earlier release to dial this one. If it knows of this member, it dials within this time.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(10);
 
     private long _firstAskedAt;
@@ -20,7 +20,7 @@ internal sealed class LegacyProofPolicy(TimeProvider time)
     /// <summary>A member that stretches the secret has accepted this one as its peer.</summary>
     public void CurrentMemberSeen() => _hasCurrentMember = true;
 
-    /// <summary>Whether a plain proof may be sent on an outgoing connection.</summary>
+    /// <summary>Whether a proof with the unstretched secret may be sent on an outgoing connection.</summary>
     /// <remarks>Always allowed for operators and membership requests, which dial an address that a person has chosen and are never dialed.</remarks>
     public bool AreAllowed(ConnectionPurpose purpose)
     {

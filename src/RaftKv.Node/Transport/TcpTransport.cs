@@ -250,7 +250,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
 
     private bool IsPeer(NodeId node) => _senders.ContainsKey(node);
 
-    // It has its own thread, because a source may read files.
+    // Runs on its own thread, because a certificate source may read files.
     private void MonitorCertificates(ICertificateSource source)
     {
         string? failure = null;
@@ -263,7 +263,7 @@ public sealed class TcpTransport : ITransport, IAsyncDisposable
             }
             catch (Exception e)
             {
-                // The source is the application's code. Its failure withdraws no trust, so the connections stay open.
+                // The source is the application's code. If it fails, no certificate has become untrusted, so the connections stay open.
                 if (failure != e.Message)
                     NodeLog.CertificatesKept(_options.Logger, e.Message);
                 failure = e.Message;

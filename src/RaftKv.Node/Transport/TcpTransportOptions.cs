@@ -147,7 +147,7 @@ public sealed class TcpTransportOptions
     /// </value>
     public TimeSpan SilenceTimeout { get; init; } = SilenceTimeoutDefault;
 
-    /// <summary>How long the next 32 KiB of a frame of messages, or its end, may take before its connection is closed.</summary>
+    /// <summary>How long a partly received frame may take to complete, or to grow by 32 KiB, before its connection is closed.</summary>
     /// <value>
     /// Default 10 s. Too small: large entries cannot cross slow links. Too large: after a corrupted frame length, the peer stays unreachable for
     /// longer.

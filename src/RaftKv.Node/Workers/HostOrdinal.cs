@@ -5,7 +5,7 @@ namespace RaftKv.Node.Workers;
 /// <summary>Reads the ordinal of a StatefulSet's pod from its host name.</summary>
 internal static class HostOrdinal
 {
-    // The name of a Deployment's pod ends with five random characters, which may all be digits.
+    // Longer numbers are not ordinals: the name of a Deployment's pod ends with five random characters, which may all be digits.
     private const int DigitsMax = 4;
 
     /// <summary>2 for <c>orders-2</c>; null for a name that does not end with a hyphen and a number.</summary>

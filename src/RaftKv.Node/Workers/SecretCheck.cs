@@ -4,7 +4,7 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Workers;
 
-/// <summary>Warns about a shared secret that a template or a sample has left behind.</summary>
+/// <summary>Warns if the shared secret looks like a placeholder from a template or a sample.</summary>
 internal static partial class SecretCheck
 {
     private const int DistinctCharactersMin = 4;
@@ -19,7 +19,7 @@ internal static partial class SecretCheck
             LooksLikePlaceholder(logger, options.NodeId, nameof(options.PreviousSharedSecret));
     }
 
-    // Unexpanded variables of shells, Kubernetes, Helm, Windows and deployment tools; then the usual words.
+    // Matches unexpanded variables of shells, Kubernetes, Helm, Windows and deployment tools, and common placeholder words.
     [GeneratedRegex(
         @"^(\$\{.+\}|\$\(.+\)|\$[A-Z_]+|\{\{.+\}\}|#\{.+\}#?|%\w+%|<.+>|__\w+__)$"
         + @"|(change|replace)[-_ ]?(me|this)|placeholder|your[-_ ]?(shared[-_ ]?)?secret",

@@ -6,12 +6,11 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// The leader's side of state comparison. Appends a log entry for each slice, collects the members' digests, and announces the digest that a majority
-/// of the voters that store data has reported.
+/// The leader's side of state comparison. Appends a log entry for each slice, collects the members' digests, and announces the majority's digest.
 /// </summary>
 /// <remarks>
-/// The majority is of all those voters, not only of those that respond. With fewer, the correct state is unknown and nothing is rebuilt. Only entries
-/// that this leader appended in its current term are compared, so a stale digest is never counted.
+/// The majority is counted among all voters that store data, whether or not they respond. Without a majority, the correct state is unknown and
+/// nothing is rebuilt. Only entries that this leader appended in its current term are compared, so a stale digest is never counted.
 /// </remarks>
 internal sealed class AttestationRounds(NodeDriverOptions options, ITransport transport, INodeObserver observer)
 {
@@ -25,7 +24,7 @@ internal sealed class AttestationRounds(NodeDriverOptions options, ITransport tr
     private long _requests;
     private bool _awaitsOwn;
 
-    // The start of the next slice, the entry of the last slice, and whether other entries were appended during this pass over the state.
+    // Three fields: the start of the next slice, the log entry of the last slice, and whether other entries were appended during this pass.
     private ReadOnlyMemory<byte> _next;
     private LogIndex _last;
     private bool _hasMoved;

@@ -16,24 +16,24 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     private bool _isStopping;
     private bool _isReleased;
 
-    // The learners at the time when a leader last reported that none of them can take a vote. Kept when that leader is gone: after a shutdown
-    // of the whole cluster, the last voter must not wait for learners that have exited.
+    // The learners that existed when a leader last reported that none could be promoted. The list outlives that leader: after a shutdown of the whole
+    // cluster, the last voter must not wait for learners that have exited.
     private NodeId[]? _leavingLearners;
 
     /// <summary>The cluster's health, or null until the current leader has reported it.</summary>
     public ClusterHealth? Health => Present?.Health;
 
-    /// <summary>Whether this member is not about to be promoted to voter.</summary>
+    /// <summary>Whether this member is a spare, which means that no promotion to voter is pending. Always true with manual membership.</summary>
     public bool IsSpare => !IsAutomatic || AboutThisRun is { IsSpare: true };
 
-    /// <summary>Whether a leader has allowed this member to stop, because it has no vote or no other member can take its vote.</summary>
+    /// <summary>Whether a leader has allowed this member to stop, because it is not a voter or no other member can replace it as a voter.</summary>
     public bool IsReleased => !IsAutomatic || _isReleased;
 
-    /// <summary>Whether this member's exit may end the quorum, and waiting could prevent that.</summary>
-    /// <remarks>Decided locally too, because the leader may be missing, newly elected or of an earlier release.</remarks>
+    /// <summary>Whether this member's exit may cost the cluster its quorum, and waiting for a replacement could prevent that.</summary>
+    /// <remarks>The member also checks this locally, because the leader may be missing, newly elected or of an earlier release.</remarks>
     public bool HoldsQuorum => CanHandOverVote && AboutThisRun is not { IsDispensable: true };
 
-    /// <summary>Whether neither this member's vote nor the leadership is about to move.</summary>
+    /// <summary>Whether no handover is pending, either of this member's voter role or of the leadership.</summary>
     public bool IsSettled => !IsAutomatic || (!CanHandOverVote && Present is { IsLeaderLeaving: false });
 
     private bool IsAutomatic => _options.Voters > 0;
@@ -97,8 +97,8 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
             return;
         }
 
-        // The policy waits for a member's first report and for its shutdown, but a zone may be reported late. With manual membership, a report only
-        // serves to get the cluster's health in response.
+        // Report at every tick until the leader responds, and during a shutdown, because the policy waits for those reports. A zone can be reported
+        // later. With manual membership, report only to get the cluster's health in response.
         bool isUrgent = IsAutomatic && (AboutThisRun is null || _isStopping || _isDraining);
         if (isUrgent || (context.State.Tick % _options.ElectionTicks == 0 && (IsAutomatic || Health is null)))
             Tell();

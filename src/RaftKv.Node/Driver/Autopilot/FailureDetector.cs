@@ -8,7 +8,8 @@ namespace RaftKv.Node.Driver;
 /// <param name="commit">The commit index at the start of the term.</param>
 internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit)
 {
-    // Election timeouts until a fit member is proven: three minutes by default, which is longer than a failing liveness probe lets a pod run.
+    // Election timeouts for which a member must stay fit to vote before it counts as stable (proven). That is three minutes by default, which is
+    // longer than a pod with a failing liveness probe runs.
     private const int ProvenTimeouts = 180;
 
     private readonly Dictionary<NodeId, MemberReport> _reports = [];
@@ -17,7 +18,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private readonly Dictionary<NodeId, long> _behindSince = [];
     private readonly HashSet<NodeId> _released = [];
 
-    // The commit index of one to two election timeouts ago, and the value that replaces it next.
+    // The commit index of one to two election timeouts ago. A member below it counts as behind. _next holds its replacement.
     private LogIndex _due = commit;
     private (long Tick, LogIndex Commit) _next = (0, commit);
 
@@ -47,7 +48,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         foreach (NodeId gone in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
         {
             Forget(gone);
-            // Unlike the rest, this outlasts a restart: a voter that restarts before it has caught up is still failing.
+            // Unlike the other records, this one survives the member's restart: a voter that restarts before it has caught up is still failing.
             _behindSince.Remove(gone);
         }
         PeerStatus self =

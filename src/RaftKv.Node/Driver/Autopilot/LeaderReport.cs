@@ -4,11 +4,11 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>The leader's report to one member: the cluster's health and that member's standing.</summary>
+/// <summary>The leader's report to one member: the cluster's health and that member's status.</summary>
 /// <param name="Term">The leader's term.</param>
 /// <param name="Session">The session of the member that the report is for, or 0 if the member has not reported.</param>
 /// <param name="IsReleased">Whether the member is stopping and may exit now.</param>
-/// <param name="IsSpare">Whether the member is fit to vote, but no vote is vacant.</param>
+/// <param name="IsSpare">Whether the member is eligible to vote, but the cluster needs no further voter.</param>
 /// <param name="Health">The cluster's health, or null until the leader knows which members are reachable.</param>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bool IsSpare, ClusterHealth? Health)
@@ -30,7 +30,7 @@ internal sealed record LeaderReport(Term Term, long Session, bool IsReleased, bo
     /// <summary>Whether the member is shutting down and the healthy voters are a quorum without it.</summary>
     public bool IsDispensable { get; init; }
 
-    /// <summary>Whether no vote can move, because every learner is shutting down or there is none.</summary>
+    /// <summary>Whether no learner can replace a voter, because every learner is shutting down or there is none.</summary>
     public bool HasNoSuccessor { get; init; }
 
     /// <summary>Whether the leader is shutting down and is about to be replaced.</summary>

@@ -5,7 +5,7 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>A member's report about itself to the leader, which responds with a <see cref="LeaderReport"/>.</summary>
 /// <param name="Session">The member's session.</param>
-/// <param name="IsStopping">Whether the member is shutting down, so that its vote must move.</param>
+/// <param name="IsStopping">Whether the member is shutting down, so that it must be replaced as a voter.</param>
 /// <param name="Zone">The member's zone, or null.</param>
 /// <remarks>The encoding is in docs/internals/wire.md. Trailing bytes are ignored.</remarks>
 internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
@@ -15,10 +15,10 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
     private const int Stopping = 1;
     private const int Draining = 2;
 
-    /// <summary>Whether it is shutting down but still serves its application's requests, so that it must remain a member.</summary>
+    /// <summary>Whether the member is shutting down but still serves its application's requests, so that it must remain a member.</summary>
     /// <remarks>
-    /// Release 4ad1ca47 does not know this flag and removes every learner that is stopping. A draining member therefore sets
-    /// <see cref="IsStopping"/> only while it has a vote.
+    /// Release 4ad1ca47 does not know this flag and removes every learner that is stopping. A draining member therefore sets <see cref="IsStopping"/>
+    /// only while it is a voter.
     /// </remarks>
     public bool IsDraining { get; init; }
 

@@ -18,16 +18,16 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
     /// <summary>Whether the member lacks entries that were committed an election timeout ago.</summary>
     public bool IsBehind { get; init; }
 
-    /// <summary>For how many ticks it has been behind without interruption. A member whose disk hangs responds, but stays behind.</summary>
+    /// <summary>For how many ticks the member has been behind without interruption. A member whose disk hangs responds, but stays behind.</summary>
     public long BehindTicks { get; init; }
 
     /// <summary>Whether the member has reported that it is shutting down.</summary>
     public bool IsStopping { get; init; }
 
-    /// <summary>Whether it is stopping, but still serves requests.</summary>
+    /// <summary>Whether the member is stopping, but still serves requests.</summary>
     public bool IsDraining { get; init; }
 
-    /// <summary>For how many ticks this leader has known that it is stopping.</summary>
+    /// <summary>For how many ticks this leader has known that the member is stopping.</summary>
     public long StoppingTicks { get; init; }
 
     /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
@@ -42,7 +42,7 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
     /// </summary>
     public long? FitTicks { get; init; }
 
-    /// <summary>Whether it has been fit for so long that it is unlikely to be in a crash loop.</summary>
+    /// <summary>Whether the member has been fit to vote for so long that it is unlikely to be in a crash loop.</summary>
     public bool IsProven { get; init; }
 
     /// <summary>The member's zone, or null if it has none or has not reported.</summary>

@@ -22,7 +22,9 @@ internal static class MembershipPolicy
             ?? Prefer(members);
     }
 
-    /// <summary>Whether a learner will be promoted once it is steady and any failing voter has timed out.</summary>
+    /// <summary>
+    /// Whether the cluster needs another voter. A learner is then promoted once it has been fit for long enough and any failing voter has timed out.
+    /// </summary>
     public static bool HasVacancy(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         MemberView[] later = [.. members.Select(member => member.IsAbsent || member.IsBehind ? member with { SilentTicks = long.MaxValue } : member)];
@@ -30,13 +32,16 @@ internal static class MembershipPolicy
         return (Relieve(later, atOnce) ?? Grow(later, atOnce)) is not null;
     }
 
-    /// <summary>Whether a stopping voter can give up its vote by waiting, because there is a surplus voter or a reachable learner.</summary>
+    /// <summary>
+    /// Whether a stopping voter will be demoted if it waits, because there is a surplus voter or a reachable learner to replace it.
+    /// </summary>
     public static bool MayRelieve(IReadOnlyList<MemberView> members, PolicyRules rules) =>
         members.Count(member => member.Votes) > rules.Voters
         || members.Any(member => member is { Kind: MemberKind.Learner, IsAbsent: false, IsStopping: false });
 
     /// <summary>
-    /// Whether a vote could ever move: there is a surplus voter, or a learner that is not stopping, even a slow or unreachable one.
+    /// Whether a voter could ever be demoted: there is a surplus voter, or a learner that is not stopping, even if that learner is slow or
+    /// unreachable.
     /// </summary>
     public static bool HasSuccessor(IReadOnlyList<MemberView> members, PolicyRules rules) =>
         members.Count(member => member.Votes) > rules.Voters || members.Any(member => member is { Votes: false, IsStopping: false });
@@ -45,7 +50,8 @@ internal static class MembershipPolicy
     public static bool HasQuorumOfFitVoters(IReadOnlyList<MemberView> members) => IsQuorum(members, member => member.FitTicks is not null);
 
     /// <summary>
-    /// Whether a learner is stopping. A stopping leader removes it first, because the next leader would not know that it has left permanently.
+    /// Whether a learner is stopping. A stopping leader removes that learner first, because the next leader would not know that the learner has left
+    /// permanently.
     /// </summary>
     public static bool HasStoppingLearner(IReadOnlyList<MemberView> members) =>
         members.Any(member => member is { Votes: false, IsStopping: true, IsDraining: false });
@@ -53,8 +59,8 @@ internal static class MembershipPolicy
     private static bool IsQuorum(IReadOnlyList<MemberView> members, Func<MemberView, bool> isAvailable) =>
         !QuorumLoss.IsLost(members.Count(member => member.Votes), members.Count(member => member.Votes && isAvailable(member)));
 
-    // A voter that is dead, cannot write or is stopping counts as failed. A stopping voter may return soon, so the others are replaced first. The
-    // leader is replaced last.
+    // Replaces a voter that is dead, cannot write or is stopping. A stopping voter may return soon, so the other failed voters are replaced first.
+    // The leader is replaced last.
     private static MembershipDecision? Relieve(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         bool isSurplus = members.Count(member => member.Votes) > rules.Voters;
@@ -68,7 +74,7 @@ internal static class MembershipPolicy
             if ((successor is null && !isSurplus) || (voter.IsLeader && HasStoppingLearner(members)))
                 continue;
 
-            // The pods of a StatefulSet that is scaled to zero get their signals moments apart. Their votes must stay with the first volumes.
+            // Delay promoting a higher ordinal. If a StatefulSet scales to zero, that pod stops moments later, and low ordinals must stay voters.
             if (voter.IsStopping && successor?.Ordinal > voter.Ordinal && voter.StoppingTicks < rules.SteadyTicks)
                 continue;
             if (voter.IsLeader && NextLeader(members) is { } next)
@@ -83,8 +89,8 @@ internal static class MembershipPolicy
         return null;
     }
 
-    // Grows to odd sizes. An even number of voters tolerates no more failures than one fewer. With two, both would have to run, so not even one
-    // replica could be restarted.
+    // Adds voters, but only to reach an odd number. An even number tolerates no more failures than the odd number below it. With two voters, neither
+    // could be restarted.
     private static MembershipDecision? Grow(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         int voters = members.Count(member => member.Votes);
@@ -100,7 +106,8 @@ internal static class MembershipPolicy
             : null;
     }
 
-    // Shrinks only from an even size. From an odd size it would lower the fault tolerance, so that waits until a voter stops or dies.
+    // Demotes a surplus voter, but only if the number of voters is even. With an odd number that would lower the fault tolerance, so the demotion
+    // waits until a voter stops or dies.
     private static MembershipDecision? Shrink(IReadOnlyList<MemberView> members, PolicyRules rules)
     {
         int voters = members.Count(member => member.Votes);
@@ -125,19 +132,20 @@ internal static class MembershipPolicy
             : null;
     }
 
-    // A draining leader may be killed at any moment, so it does not wait for its stop even when it has to keep its vote.
+    // Transfers leadership as soon as the leader drains, even if it must remain a voter, because it may be killed at any moment.
     private static MembershipDecision? StepDown(IReadOnlyList<MemberView> members) =>
         members.FirstOrDefault(member => member is { IsLeader: true, IsDraining: true }) is { } leader && NextLeader(members) is { } next
             ? new($"Leadership moves to member {next.Id}, because leader {leader.Id} is shutting down.") { NextLeader = next.Id }
             : null;
 
-    // Nothing has failed, so moving a vote can only add risk. It requires a proven learner and a quorum of proven voters.
+    // Swaps a voter for a better placed learner. Nothing has failed, so the swap only adds risk, and requires a proven learner and a quorum of proven
+    // voters.
     private static MembershipDecision? Prefer(IReadOnlyList<MemberView> members) =>
         members.All(member => !member.Votes || member.FitTicks is not null) && IsQuorum(members, member => member.IsProven)
             ? Spread(members) ?? PreferLowOrdinals(members)
             : null;
 
-    // Moves a vote only to a zone with at least two fewer voters, so that it never moves back.
+    // Swaps a voter only for a learner whose zone has at least two fewer voters, so that the swap is never reversed.
     private static MembershipDecision? Spread(IReadOnlyList<MemberView> members)
     {
         MemberView? voter = members.Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, Zone: not null })
@@ -149,7 +157,8 @@ internal static class MembershipPolicy
         return crowded - sparse < 2 ? null : Swap(voter, successor, $"zone {voter.Zone} has {crowded} voters and zone {successor.Zone} has {sparse}");
     }
 
-    // A StatefulSet removes its highest ordinals first and starts its lowest first. The votes never become less evenly spread over the zones.
+    // Prefers low ordinals as voters, because a StatefulSet removes its highest ordinals first and starts its lowest first. A swap never makes the
+    // spread of voters over the zones less even.
     private static MembershipDecision? PreferLowOrdinals(IReadOnlyList<MemberView> members)
     {
         foreach (MemberView voter in members.Where(member => member.Kind == MemberKind.Voter).OrderByDescending(member => member.Ordinal))

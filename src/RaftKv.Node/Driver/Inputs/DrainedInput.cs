@@ -1,6 +1,8 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>The application has drained. The layer above the node waits until it may save its last backup, and then stops the member.</summary>
+/// <summary>
+/// The application has drained. The layer above the node now waits for permission to save its last backup, and then stops the member.
+/// </summary>
 internal sealed class DrainedInput : NodeInput
 {
     private readonly TaskCompletionSource _mayClose = new();

@@ -13,7 +13,7 @@ namespace RaftKv.Node.Driver;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class EnvelopePool
 {
-    // Sizes are rounded up to these steps; longer commands cost more to copy than to allocate.
+    // Buffer sizes are rounded up to multiples of this step. Long commands are not pooled, because copying them costs more than allocating.
     private const int StepBytes = 64;
     private const int BytesMax = 4096;
 

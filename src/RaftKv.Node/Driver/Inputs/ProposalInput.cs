@@ -55,7 +55,7 @@ public abstract class ProposalInput : RequestInput
 
     /// <summary>
     /// The latest term in which the proposal may have been appended, or zero if it is certainly in no log. Once an entry of a later term is applied
-    /// here without it, the proposal can never be committed.
+    /// here before the proposal, the proposal can never be committed.
     /// </summary>
     internal Term SentIn { get; set; }
 

@@ -11,7 +11,7 @@ namespace RaftKv.Node.Driver;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ReportHeardInput(NodeId from, ReadOnlyMemory<byte> report) : NodeInput
 {
-    // No group has an ID this large, so builds that predate reports drop them.
+    // Report channels start here. No group has an ID this large, so builds that predate reports drop these datagrams.
     private const long ChannelsFrom = 1L << 62;
 
     /// <summary>The sender.</summary>

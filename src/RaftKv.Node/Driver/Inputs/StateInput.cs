@@ -52,11 +52,11 @@ public sealed class StateFailedInput(long fetch, string reason) : StateInput(fet
 public sealed class InstallBegunInput : NodeInput;
 
 /// <summary>The response to <see cref="IApplySink.Install"/>.</summary>
-/// <param name="durable">The last command the machine now holds durably.</param>
+/// <param name="durable">The last command that is now durable in the state machine.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class MachineInstalledInput(LogPosition durable) : NodeInput
 {
-    /// <summary>The last command the machine now holds durably.</summary>
+    /// <summary>The last command that is now durable in the state machine.</summary>
     public LogPosition Durable { get; } = durable;
 }
 
@@ -75,22 +75,22 @@ public abstract class StateOpenedInput(LogPosition position) : NodeInput
     /// <summary>The last command that the snapshot includes.</summary>
     public LogPosition Position { get; } = position;
 
-    /// <summary>Whether the snapshot is known to be still open. It tells apart transfers of the same position.</summary>
+    /// <summary>Whether the snapshot is known to be still open. This distinguishes transfers of snapshots with the same position.</summary>
     internal virtual bool IsOpen => false;
 
     /// <summary>How many bytes of the snapshot have been read for the receiver.</summary>
     internal virtual long BytesSent => 0;
 
-    /// <summary>Called on the driver's thread: the log is no longer kept, so the transfer must fail.</summary>
+    /// <summary>Called on the driver's thread when the log after the snapshot is no longer retained. The transfer must then fail.</summary>
     internal virtual void Cancel(string reason)
     {
     }
 
-    /// <summary>Called once, on the driver's thread, with the configuration as of the position.</summary>
+    /// <summary>Called once, on the driver's thread, if the snapshot may be sent. Receives the configuration at the snapshot's position.</summary>
     protected internal abstract void Admit(Configuration configuration);
 
     /// <summary>
-    /// Called once, on the driver's thread, if the entries that follow the snapshot are already released, so that it would not suffice.
+    /// Called once, on the driver's thread, if the entries that follow the snapshot are already released, so that the receiver could not catch up.
     /// </summary>
     protected internal abstract void Refuse();
 }

@@ -6,7 +6,7 @@ namespace RaftKv.Node.Driver;
 
 /// <summary>
 /// Keeps an initial member with an empty log from bootstrapping the group a second time. The member cannot tell a first start from a lost disk, so it
-/// queries the others. While any of them has the group's data, it does not help to elect a member with an empty log.
+/// queries the others. While any of them has the group's data, this member does not help to elect a member with an empty log.
 /// </summary>
 /// <remarks>
 /// A member's report that it has data stays valid while it is down, because it may have been stopped for a recovery from its data. Only its own
@@ -18,8 +18,8 @@ internal sealed class BootstrapGate
     // How many election timeouts to wait for a member that has not responded and is not known to be unreachable.
     private const int PatienceTimeouts = 3;
 
-    // The same for a member that accepts connections: it may be paused, overloaded or still opening its log. The wait is bounded because a proxy may
-    // accept connections for a member that has never started.
+    // The longer wait for a member that accepts connections, which may be paused, overloaded or still opening its log. The wait is bounded because a
+    // proxy may accept connections for a member that has never started.
     private const int LongPatienceTimeouts = 60;
 
     private static readonly LogIndex FirstEntry = new(1);
@@ -59,7 +59,7 @@ internal sealed class BootstrapGate
             _empty.Add(from);
         else
             _empty.Remove(from);
-        // Incarnations are recorded only after an entry has been committed.
+        // A recorded incarnation also proves that the sender has data, because incarnations are recorded only after an entry has been committed.
         if (notice.Index == LogIndex.Zero)
             _holders.Remove(from);
         else if (notice.IsCommitted || !notice.Configuration.Incarnations.IsEmpty)
@@ -88,7 +88,7 @@ internal sealed class BootstrapGate
         }
         Require();
 
-        // The reminders let members that start later count this one as empty.
+        // Keep announcing the empty log, so that members that start later learn that this member has no data.
         bool tells = _awaited.Length > 0 || (_holders.Count > 0 && _context.State.Tick % options.ElectionTicks == 0);
         if (!tells || core.Leader != NodeId.None || core.Status.Last.Index != LogIndex.Zero)
             return;
@@ -106,7 +106,7 @@ internal sealed class BootstrapGate
 
     private void Require()
     {
-        // The order matters: a handshake records a member as having data before its response stops being due.
+        // Check who is awaited before collecting who has data. A handshake updates the two in the opposite order, so no member is missed.
         _awaited = [.. _unanswered.Where(IsAwaited)];
         foreach (NodeId holder in _isOver ? [] : _context.Options.TakeHolders?.Invoke() ?? [])
             Holds(holder, FirstEntry);

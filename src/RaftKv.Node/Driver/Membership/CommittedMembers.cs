@@ -34,7 +34,7 @@ internal sealed class CommittedMembers
         Tell(_core.Commit);
     }
 
-    // A node that waits to be added or readmitted has an empty configuration.
+    // Reports nothing for an empty configuration, which a node has while it waits to be added or readmitted.
     private void Tell(LogIndex commit)
     {
         Configuration committed = _core.ConfigurationAt(commit);

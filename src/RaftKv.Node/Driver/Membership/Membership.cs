@@ -9,9 +9,9 @@ namespace RaftKv.Node.Driver;
 /// </summary>
 /// <remarks>
 /// A removed member no longer receives the log, so it rarely sees the entry that removes it. Instead, a member that receives a message from a
-/// non-member responds with the configuration, and a member without a leader asks for it. The response proves a removal if it is committed and newer
-/// than the last locally committed entry at which this member belonged to the group. So a member that was never admitted, or is being admitted, is
-/// not misled by a peer that does not know of it yet.
+/// non-member responds with the configuration, and a member without a leader asks for it. The response proves a removal only if its configuration is
+/// committed, and is newer than this member's last committed entry as a member. So a member that was never admitted, or is being admitted, is not
+/// misled by a peer that does not know of it yet.
 /// </remarks>
 internal sealed class Membership(DriverContext context, RaftStatus start)
 {
@@ -85,7 +85,9 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
         _seen = default;
     }
 
-    /// <summary>Advances pending requests if the commit index, configuration or role has changed. Returns whether any of them had.</summary>
+    /// <summary>
+    /// Advances pending requests if the commit index, configuration or role has changed. Returns whether one of those three changed.
+    /// </summary>
     public bool Work(RaftCore core)
     {
         (LogIndex, LogIndex, Role) now = (core.Commit, _index, core.Role);
@@ -131,8 +133,8 @@ internal sealed class Membership(DriverContext context, RaftStatus start)
     }
 
     /// <summary>
-    /// Returns true, once, if this member is configured to bootstrap a group that already exists and has never included it. The member then waits to
-    /// be added.
+    /// Returns true, once, if this member is configured to bootstrap a group, but the group already exists and has never included it. The member then
+    /// waits to be added.
     /// </summary>
     public bool FindsNotAdmitted(MemberNotice notice)
     {

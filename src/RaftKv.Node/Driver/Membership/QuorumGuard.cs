@@ -7,7 +7,9 @@ namespace RaftKv.Node.Driver;
 /// Checks on the leader whether a membership change would lose the quorum. A configuration takes effect when it is appended, so it can never be
 /// undone if its voters cannot commit it.
 /// </summary>
-/// <remarks>Only responses that arrive after the request count, because a member that has just died has also responded recently.</remarks>
+/// <remarks>
+/// A voter counts as reachable only if it responds after the request arrives, because a member that has just died has also responded recently.
+/// </remarks>
 internal sealed class QuorumGuard(DriverContext context)
 {
     // How long to wait for a voter's response: long enough for a process pause, and short enough for the caller to get the rejection.

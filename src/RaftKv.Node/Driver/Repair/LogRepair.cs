@@ -12,8 +12,8 @@ namespace RaftKv.Node.Driver;
 /// (Raft 5.3), any member that has the anchor has exactly the missing entries, committed or not. Restoring them therefore recreates the original log
 /// and breaks no acknowledgement.
 /// <para>If the extent of the loss is unknown, or no member has the entries any more, the member discards its log and asks to be readmitted under a
-/// new incarnation, as after a lost disk. It does so only after a leader has led for three election timeouts without it, which shows that the group
-/// has a quorum without it. Until then nothing is discarded, so that an operator can still recover if too many members were damaged at once.</para>
+/// new incarnation, as after a lost disk. It first waits until a leader has led for three election timeouts, which shows that the group has a quorum
+/// without this member. Until then nothing is discarded, so that an operator can still recover if too many members were damaged at once.</para>
 /// </remarks>
 internal sealed class LogRepair(DriverContext context, Configuration configuration)
     : RepairTask(context.Options.ElectionTicks, leader: default)
@@ -82,8 +82,8 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
     }
 
     /// <summary>
-    /// Detects this member's removal. A member that a leader contacts was not removed, even if the sender does not know of its admission yet. A
-    /// notice with index zero proves nothing, because it lists only the initial members.
+    /// Detects this member's removal. The notice is ignored while a leader is in contact, because its sender may not know of this member's admission
+    /// yet. A notice with index zero proves nothing, because it lists only the initial members.
     /// </summary>
     public override void Heard(NodeId from, MemberNotice notice)
     {
@@ -144,7 +144,7 @@ internal sealed class LogRepair(DriverContext context, Configuration configurati
         List<NodeId> lost = [_options.Self];
         foreach ((NodeId node, (long since, long heardAt)) in _waitingPeers)
         {
-            // Count a peer as lost only if it keeps saying so: notices that it sent before its repair may have been delayed.
+            // Count a peer's log as lost only if the peer keeps reporting the loss. A single notice may be a delayed one from before its repair.
             if (Now - heardAt <= 2 * AskTicks && heardAt - since >= StableLeaderTimeouts * _options.ElectionTicks)
                 lost.Add(node);
         }

@@ -120,7 +120,7 @@ internal sealed class StateRebuild : RepairTask
         _membership.Speak(Now, Leader.Node, _isCommitted, _context.Transport);
     }
 
-    // The local log does not advance during a rebuild, and all members in its configuration may be replaced meanwhile.
+    // Takes new snapshot sources from a notice. The local log does not advance during a rebuild, and all members that it lists may be replaced.
     private void Learn(MemberNotice notice)
     {
         if (SourcesIn(notice.Configuration) is not { Length: > 0 } sources)
@@ -136,7 +136,7 @@ internal sealed class StateRebuild : RepairTask
     {
         switch (state)
         {
-            // After installing this snapshot, the member would no longer know that it had ever belonged to the group.
+            // Detect a removal before installing: afterwards, the member would no longer know that it had ever belonged to the group.
             case StateFetchedInput { Description: var fetched }
                 when _membership.IsRemovedBy(fetched.Position.Index, fetched.Configuration):
                 Refusal = StopReasons.Removed(_options.Self);
@@ -215,7 +215,7 @@ internal sealed class StateRebuild : RepairTask
         _fetchAt = Now + _pause;
         _pause = Math.Min(2 * _pause, PauseTicksMax);
         _context.Observer.InstallFailed(reason);
-        // The leader's own state may be damaged. It responds to an outdated configuration with its own, which provides other sources.
+        // Send the leader this member's configuration. If that is outdated, the response lists other sources, in case the leader's state is damaged.
         if (Leader.Node == NodeId.None)
             return;
         MemberNotice own = new(_options.Group, _membership.Index, IsCommitted: false, _membership.Configuration);

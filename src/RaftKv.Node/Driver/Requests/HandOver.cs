@@ -60,8 +60,8 @@ internal sealed class HandOver(NodeDriverOptions options)
     }
 
     /// <summary>
-    /// Transfers leadership for a stopping member. Returns true if it was a follower, another member leads, no member can succeed it, or it has lost
-    /// its quorum, which it detects within two election timeouts.
+    /// Transfers leadership for a stopping member. Returns true if the member was a follower, another member leads, there is no successor, or the
+    /// quorum is lost. The loss of the quorum is detected within two election timeouts.
     /// </summary>
     public bool IsDone(RaftCore core)
     {
@@ -69,7 +69,7 @@ internal sealed class HandOver(NodeDriverOptions options)
         {
             if (!HasSuccessor(core.Status))
                 return true;
-            // The attempt in progress may have an explicit target. From now on any voter will do.
+            // The attempt in progress may have an explicit target. From now on any voter is acceptable.
             _wanted = null;
             Attempt(core);
             return false;

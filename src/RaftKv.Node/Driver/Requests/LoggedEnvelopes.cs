@@ -8,8 +8,8 @@ namespace RaftKv.Node.Driver;
 /// <remarks>
 /// An entry has three users: the core, while the entry is in its in-memory window; the holders of any <see cref="Ready"/> taken before the entry left
 /// that window; and the state machine, until the entry is applied. A leader never truncates its own log, so an index identifies one entry. When
-/// leadership ends, all buffers are left to the garbage collector. So are buffers that would be held much longer than the core holds their entries:
-/// the state machine is then behind, and reads those entries from the log.
+/// leadership ends, all buffers are left to the garbage collector. The same happens to buffers whose entries the core evicted long ago: the state
+/// machine is then behind, and reads those entries from the log.
 /// </remarks>
 internal sealed class LoggedEnvelopes
 {
@@ -20,7 +20,7 @@ internal sealed class LoggedEnvelopes
     private Term _term;
     private long _bytes;
 
-    // Entries before _windowStart had left the core's window by the time that Ready number _readysTakenAtWindowStart was taken.
+    // The start of the core's in-memory window when Ready number _readysTakenAtWindowStart was taken. Earlier entries had already left it.
     private LogIndex _windowStart;
     private long _readysTakenAtWindowStart;
 

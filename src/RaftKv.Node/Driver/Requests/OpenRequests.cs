@@ -19,7 +19,7 @@ internal sealed class OpenRequests(DriverContext context)
     public int Count => Proposals.Count + Reads.Count + HandOver.Count;
 
     /// <summary>
-    /// Whether the current pump must submit to the core again, because a leader became known or available during dispatch and requests wait for it.
+    /// Whether the current pump must submit requests to the core again, because a leader that they wait for became available during dispatch.
     /// </summary>
     public bool MustAskAgain { get; set; }
 

@@ -25,7 +25,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     // Proposals of this member's current leadership that complete on commit, in log order.
     private readonly Queue<(LogPosition Position, ProposalInput Proposal)> _uncommitted = new();
 
-    // Forwarded without a response before this member lost its leader. If the same leader returns, they are forwarded again.
+    // Proposals that were forwarded and had no response when the leader was lost. If the same leader returns, they are forwarded again.
     private readonly List<long> _unanswered = [];
     private List<ProposalInput> _unsent = [];
     private List<ProposalInput> _sending = [];
@@ -225,7 +225,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
     private void Propose(RaftCore core, int start, int end)
     {
         ProposeResult result = core.Propose(CollectionsMarshal.AsSpan(_batch));
-        // The core's term is at least the one that the batch was stamped with. A later term only delays detecting that it was lost.
+        // Use the core's current term, which is at least the batch's. A later term only delays detecting that the batch was lost.
         Term term = core.Term;
         LogIndex index = result.Position.Index;
         for (int i = start; i < end; i++)
@@ -266,7 +266,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         proposal.LeaveToLog();
     }
 
-    // An entry of a later term has been applied, so an unapplied proposal that was sent in an earlier term never will be.
+    // Requeues the unapplied proposals of earlier terms. An entry of a later term has been applied, so they can never be committed.
     private void RequeueOverwritten()
     {
         List<ProposalInput> overwritten = [];
@@ -285,7 +285,7 @@ internal sealed class PendingProposals(NodeDriverOptions options)
         _sent.Remove(proposal.RequestId);
         proposal.SentIn = Term.Zero;
         proposal.WasRepeated = false;
-        // The old bytes may still be referenced by the log's memory, which must never see them change.
+        // Copy the command, because the log may still refer to the old buffer, which must never change.
         proposal.CopyEnvelope();
         _unsent.Add(proposal);
     }

@@ -4,11 +4,12 @@ using RaftKv.Raft.Membership;
 namespace RaftKv.Node.Driver;
 
 /// <summary>
-/// Keeps a quorum while several members shut down together: until each application has drained, and the leader has saved its last backup.
+/// Keeps a quorum while several members shut down together, until each application has drained and the leader has saved its last backup.
 /// </summary>
 /// <remarks>
-/// Members notify each other directly, because the leadership usually moves at this very moment. A voter exits immediately only if a quorum of
-/// others has responded to its notice that they are running. Of two voters that begin together, at least one therefore sees the other.
+/// Members notify each other directly, because the leadership usually moves at this very moment. A voter announces its shutdown, and exits
+/// immediately only if a quorum of other voters responds that they are still running. If two voters shut down at once, at least one of them therefore
+/// learns of the other's shutdown.
 /// </remarks>
 internal sealed class JointShutdown(DriverContext context, Membership membership, OpenRequests requests)
 {
@@ -20,13 +21,13 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     private bool _isStopping;
     private bool _hasLogged;
 
-    // The term that this member led at its last tick.
+    // The term in which this member was the leader at its last tick, or zero if it was not the leader.
     private Term _ledTerm;
 
     // The commit index when another member last finished draining. The last backup must include it.
     private LogIndex _drainedCommit;
 
-    // Whether the member began to close as the leader with no other member still draining, so that its last backup is the cluster's last.
+    // Whether this member was the leader when it began to close, with no other member still draining. Its last backup is then the cluster's last.
     private bool _isLastLeader;
 
     /// <summary>Whether the layer above may save its last backup and stop the member. It does that only once.</summary>
@@ -46,7 +47,7 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     {
         get
         {
-            // After the grace period, the leader still has the time that a store allows for its last backup.
+            // Stay for up to half the stop timeout beyond the grace period, which is the time that a store allows for the leader's last backup.
             if (_drainingSince is null || Now >= _graceEndsAt + (_options.StopTicks / 2) || !IsNeeded)
                 return false;
             return (Now < _graceEndsAt && (MayHearOfMore || Draining.Any())) || (IsLeader ? AwaitsLastBackup : AwaitsLeader);
@@ -66,14 +67,15 @@ internal sealed class JointShutdown(DriverContext context, Membership membership
     private bool IsNeeded => Members.IsVoter(_options.Self) && _notices.Others.Any()
         && !(IsRunning(Members.Voters) && (!Members.IsJoint || IsRunning(Members.VotersOutgoing)));
 
-    // Replicas that are stopped together get their signals moments apart. A member that stops alone waits only for responses, and not for long:
-    // members that are down, or of an earlier release, never respond.
+    // Whether to wait for further shutdown notices, because replicas that are stopped together get their signals moments apart. A member that stops
+    // alone waits only briefly for responses: members that are down, or of an earlier release, never respond.
     private bool MayHearOfMore => _notices.Others.Any(_notices.IsShuttingDown)
         ? !IncludesAll && Now - _drainingSince < _options.ElectionTicks
         : _notices.In(null).Any() && Now - _drainingSince < _options.ElectionTicks / 3;
 
-    // A leader that has closed too early leaves the last backup to a successor. Any other needs a leadership that is not moving, and that the layer
-    // above has had a tick to see.
+    // Whether the leader must stay for the last backup. If it closed too early, it stays until a successor can take over the backup. Otherwise it
+    // waits until no transfer is in progress, it has led for a tick (so that the layer above has noticed), and it has applied the drained members'
+    // writes.
     private bool AwaitsLastBackup => MayClose
         ? !_isLastLeader && Successor != NodeId.None
         : !_isStopping && (requests.HandOver.Target != NodeId.None || _ledTerm != context.Core.Term || context.State.Applied < _drainedCommit);

@@ -14,7 +14,9 @@ internal sealed class ShutdownNotices(DriverContext context, Membership membersh
 
     public IEnumerable<NodeId> Others => membership.Configuration.Members().Where(member => member != _options.Self);
 
-    /// <summary>Returns null if a member has not responded lately. One that became unreachable during its shutdown counts as closed.</summary>
+    /// <summary>
+    /// Returns a member's phase, or null if it has not responded lately. A member that became unreachable during its shutdown counts as closed.
+    /// </summary>
     public ShutdownPhase? PhaseOf(NodeId member)
     {
         if (!_heard.TryGetValue(member, out (ShutdownNotice Notice, long Tick) last))
@@ -36,7 +38,7 @@ internal sealed class ShutdownNotices(DriverContext context, Membership membersh
         Repeat();
     }
 
-    /// <summary>Called with every tick, because a notice can be lost.</summary>
+    /// <summary>Resends this member's notice during a shutdown. Called at every tick, because a notice can be lost.</summary>
     public void Repeat()
     {
         if (Own == ShutdownPhase.Running)
@@ -58,7 +60,7 @@ internal sealed class ShutdownNotices(DriverContext context, Membership membersh
     {
         if (!membership.Configuration.IsMember(from))
             return;
-        // A session never returns to these phases, so such a notice is stale.
+        // Ignore a stale notice. Within one session, a member never returns to Running or Draining from a later phase.
         ShutdownNotice last = _heard.GetValueOrDefault(from).Notice;
         if (notice.Phase <= ShutdownPhase.Draining && notice.Phase < last.Phase && notice.Session == last.Session)
             return;
@@ -67,7 +69,7 @@ internal sealed class ShutdownNotices(DriverContext context, Membership membersh
             Send(from, response);
     }
 
-    // A member that exited a while before this one's shutdown may have restarted since.
+    // Forgets old notices, because a member that exited well before this member's shutdown may have restarted since.
     private void ForgetOld()
     {
         foreach ((NodeId member, (_, long tick)) in _heard)

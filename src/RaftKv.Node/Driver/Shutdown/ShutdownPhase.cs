@@ -1,20 +1,20 @@
 namespace RaftKv.Node.Driver;
 
-/// <summary>How far a member's shutdown is. The numbers are sent in a <see cref="ShutdownNotice"/>.</summary>
+/// <summary>The phase of a member's shutdown. The numbers are sent in a <see cref="ShutdownNotice"/>.</summary>
 internal enum ShutdownPhase : byte
 {
-    /// <summary>It is not shutting down.</summary>
+    /// <summary>The member is not shutting down.</summary>
     Running = 0,
 
-    /// <summary>Its application is shutting down, and still needs a quorum.</summary>
+    /// <summary>The member's application is shutting down, and still needs a quorum.</summary>
     Draining = 1,
 
-    /// <summary>Its application is done. It stays for other members, or saves the last backup.</summary>
+    /// <summary>The member's application has drained. The member keeps running for other members, or to save the last backup.</summary>
     Drained = 2,
 
-    /// <summary>It saves no further backup. It exits as soon as no other member needs it, or has exited.</summary>
+    /// <summary>The member saves no further backup. It has exited, or will exit as soon as no other member needs it.</summary>
     Closed = 3,
 
-    /// <summary>As the last leader, it has saved the last backup, and needs no quorum any more.</summary>
+    /// <summary>The member was the last leader and has saved the last backup, so it no longer needs a quorum.</summary>
     Finished = 4,
 }

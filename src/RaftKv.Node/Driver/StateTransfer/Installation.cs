@@ -42,7 +42,7 @@ internal sealed class Installation(DriverContext context)
             Begin(order.AtLeast, order.Configuration, hasState: false);
             return;
         }
-        // The leader repeats its offer whenever it releases log. To start over each time would never end under continuous writes.
+        // Keep a fetch that satisfies the offer. The leader repeats its offer at each log release, so under load a restarted fetch would never end.
         if (_isFetching && _fetching.Leader == order.From && _fetching.Through >= order.AtLeast.Index)
             return;
         (_isFetching, _fetching) = (true, (order.From, LogIndex.Zero));
@@ -112,8 +112,8 @@ internal sealed class Installation(DriverContext context)
         _core.SnapshotFailed();
     }
 
-    // Rotates through the members after failures. Any member's snapshot is as good as the leader's, and one member's file may have damage that it has
-    // not noticed. A member with an empty log knows only the leader, so it takes the other members from the offer.
+    // Rotates through the members after failures. Any member's snapshot is as good as the leader's, and one member may have undetected damage in its
+    // file. A member with an empty log knows only the leader, so it takes the other members from the offer.
     private NodeId Source(SnapshotOrder order)
     {
         Configuration offered = order.Configuration;

@@ -15,7 +15,8 @@ internal sealed class LogBytes(LogIndex start, long bytesMax)
     private long _marked;
 
     /// <summary>
-    /// The entry that about N bytes follow, or zero until the log is known to be larger. Entries from before this session count as zero bytes.
+    /// The index at which roughly the last N bytes begin, or zero while the log is not known to exceed N bytes. Entries from before this session
+    /// count as zero bytes.
     /// </summary>
     public LogIndex First => _total > bytesMax ? _start : LogIndex.Zero;
 

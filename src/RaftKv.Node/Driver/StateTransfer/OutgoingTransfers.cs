@@ -2,14 +2,18 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node.Driver;
 
-/// <summary>The snapshots that this member sends. Each holds back the log after it, and is cancelled when that costs too much disk space.</summary>
+/// <summary>
+/// The snapshots that this member is sending. Each transfer keeps the log after its snapshot from being released, and is cancelled when that costs
+/// too much disk space.
+/// </summary>
 /// <remarks>
-/// A transfer may hold back as much log as a lagging member, or as much as it has sent if that is more. If the log grows faster than the link
-/// carries, the receiver could never catch up anyway. A receiver that the quorum needs is never overtaken, because nothing is committed without it.
+/// A transfer may retain as much log as a lagging member may, or as many bytes as it has sent if that is more. If the log grows faster than the link
+/// can carry it, the receiver could never catch up anyway. That cannot happen to a receiver that the quorum needs, because nothing is committed
+/// without it.
 /// </remarks>
 internal sealed class OutgoingTransfers(NodeDriverOptions options)
 {
-    // The receiver installs the snapshot before it asks for the log.
+    // How long the log is retained after a transfer ends, because the receiver installs the snapshot before it asks for the log.
     private const int ClosedTicks = 600;
 
     private readonly List<Transfer> _transfers = [];
@@ -35,9 +39,9 @@ internal sealed class OutgoingTransfers(NodeDriverOptions options)
         }
     }
 
-    /// <summary>Cancels the transfers that hold back too much, and returns how far the others allow the log to be released.</summary>
-    /// <param name="through">How far it could be released without any transfer.</param>
-    /// <param name="spareBytes">How much the disk can spare for them; null if it has plenty of space.</param>
+    /// <summary>Cancels the transfers that retain too much log, and returns how far the remaining transfers allow the log to be released.</summary>
+    /// <param name="through">How far the log could be released without any transfer.</param>
+    /// <param name="spareBytes">How many bytes the disk can spare for the transfers, or null if it has plenty of space.</param>
     /// <param name="nowTick">The current tick.</param>
     public LogIndex Limit(LogIndex through, long? spareBytes, long nowTick)
     {
@@ -45,7 +49,7 @@ internal sealed class OutgoingTransfers(NodeDriverOptions options)
         {
             Transfer transfer = _transfers[i];
             long held = _appliedBytes - transfer.AppliedBytes;
-            // Connecting takes a moment, in which even a fast transfer sends nothing.
+            // Allow two election timeouts for connecting, during which even a fast transfer sends nothing.
             bool isOvertaken = nowTick - transfer.OpenedTick > 2 * options.ElectionTicks
                 && held > Math.Max(options.LogBytesKeptMax, transfer.Snapshot.BytesSent);
             bool isTooCostly = isOvertaken || held > spareBytes;

@@ -72,7 +72,7 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
             case StateOpenedInput opened:
                 HandleOpened(opened);
                 break;
-            // The state was marked for the next start because the state machine has failed. The fault itself arrives next.
+            // Nothing to do: the state machine has failed, so its state was marked as untrusted for the next start. The fault arrives next.
             case StateDistrustedInput:
                 break;
             case StateClosedInput closed:

@@ -13,8 +13,8 @@ internal enum ConnectionPurpose : byte
     Membership = 3,
 
     /// <summary>
-    /// Checks which process is at a member's address, which the welcome reveals. The hello has the address of a process that claims to be that
-    /// member. If the two differ, the claimant's statement follows. Used only with builds that send statements.
+    /// Checks which process is at a member's address; the welcome identifies it. The hello carries the address of another process that claims to be
+    /// that member. If they are different processes, the claimant's statement follows. Used only with builds that send statements.
     /// </summary>
     Presence = 4,
 

@@ -7,14 +7,12 @@ namespace RaftKv.Node.Transport;
 /// Identifies a member's process and the clusters that its directory belongs to. It follows the formats in the hello and the welcome. Earlier builds
 /// omit it.
 /// </summary>
-/// <param name="Run">A random, nonzero number for each process. It tells apart two processes that use the same member ID.</param>
+/// <param name="Run">A random, nonzero number for each process. It distinguishes two processes that use the same member ID.</param>
 /// <param name="Groups">The groups for which the directory has committed data, at most <see cref="GroupsMax"/>.</param>
 /// <remarks><code>run: 8 bytes, how many groups: 1 byte, for each group, identity and disk: 8 bytes each. Little-endian.</code></remarks>
 internal sealed record MemberStatement(long Run, IReadOnlyList<GroupStatement> Groups)
 {
-    /// <summary>
-    /// As many as fit in a hello. A directory from another cluster differs in every group, so one common group is enough to detect it.
-    /// </summary>
+    /// <summary>The most groups that fit in a hello. That is enough, because one common group reveals a directory from another cluster.</summary>
     public const int GroupsMax = 24;
 
     private const int FixedBytes = sizeof(long) + 1;

@@ -11,7 +11,9 @@ internal static class CertificateChecks
     private static readonly Dictionary<string, string> _unusableKeys = new() { ["1.3.101.112"] = "Ed25519", ["1.3.101.113"] = "Ed448" };
 
     /// <summary>Returns a hash that changes whenever the content of one of the files changes.</summary>
-    /// <remarks>Timestamps and sizes would be those of a symbolic link, and Kubernetes renews a secret behind links that do not change.</remarks>
+    /// <remarks>
+    /// Timestamps and sizes are not used, because Kubernetes renews a secret behind symbolic links whose own timestamps and sizes do not change.
+    /// </remarks>
     public static string Fingerprint(params IEnumerable<string?> paths) =>
         string.Concat(paths.OfType<string>().Select(path => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(path)))));
 
@@ -117,7 +119,7 @@ internal static class CertificateChecks
             found |= All(element.ChainElementStatus);
             if (!chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(element.Certificate.RawDataMemory.Span)))
                 continue;
-            // Some errors are reported only for the chain as a whole.
+            // Also include the errors that are reported only for the chain as a whole.
             X509ChainStatusFlags beyond = All(chain.ChainElements.Skip(at + 1).SelectMany(later => later.ChainElementStatus));
             return (found | (All(chain.ChainStatus) & ~beyond)) & ~NoRoot;
         }

@@ -56,7 +56,7 @@ internal sealed class CertificateMonitor
         public byte[]? Anchor { get; } = chain.ChainElements.Select(static element => element.Certificate.RawData)
             .FirstOrDefault(certificate => needsAnchor && Contains(chain.ChainPolicy.CustomTrustStore, certificate));
 
-        /// <summary>The serial numbers that a revocation list can name: all but the root's.</summary>
+        /// <summary>The serial numbers that a revocation list can contain: those of all certificates except the root.</summary>
         public string[] Serials { get; } =
             [.. chain.ChainElements.Take(Math.Max(1, chain.ChainElements.Count - 1)).Select(static element => element.Certificate.SerialNumber)];
     }

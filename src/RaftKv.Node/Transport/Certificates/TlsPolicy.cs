@@ -23,6 +23,8 @@ public sealed class TlsPolicy
     /// <value>Default null: all trusted certificates are accepted.</value>
     public Func<TlsPeer, string?>? Refuses { get; init; }
 
-    /// <summary>Returns the revoked ones among distinct serial numbers in hexadecimal. It is called periodically for open connections.</summary>
+    /// <summary>
+    /// Takes distinct serial numbers in hexadecimal, and returns those that are revoked. It is called periodically for open connections.
+    /// </summary>
     internal Func<IEnumerable<string>, IEnumerable<string>>? FindRevoked { get; init; }
 }

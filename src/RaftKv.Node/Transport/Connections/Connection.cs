@@ -178,7 +178,7 @@ internal sealed class Connection(ConnectionStream plain, EndPoint? remote, EndPo
         _plain.Break();
     }
 
-    // A socket that this side closed looks as if the peer had closed it.
+    // Throws the real reason, because a socket that this side closed looks as if the peer had closed it.
     private void ThrowIfClosed()
     {
         if (CloseReason is { } reason)

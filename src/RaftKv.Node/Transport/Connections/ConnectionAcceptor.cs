@@ -116,7 +116,7 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    // Counted before it gets a thread. Otherwise a flood could hold any number of descriptors while the threads start.
+    // Counts the connection as half open before it gets a thread. Otherwise a flood could use any number of descriptors while the threads start.
     private void Admit(Connection connection, EndPoint listener, CancellationToken stopping)
     {
         LinkedListNode<Connection> place = AddHalfOpen(connection);
@@ -152,7 +152,7 @@ internal sealed class ConnectionAcceptor(
         }
     }
 
-    // While it lingers it counts as half open, so that refused connections are bounded too.
+    // A refused connection counts as half open while it lingers, so that the number of refused connections is bounded too.
     private void Close(Connection connection)
     {
         if (connection.HasRefused)
@@ -235,7 +235,7 @@ internal sealed class ConnectionAcceptor(
     private void Answer(Connection connection, Handshake? hello, Refusal? refused)
     {
         // Respond in the other cluster's frame format, so that the dialer can read it. An empty member of that cluster then does not bootstrap,
-        // because this member may be its survivor under a new name.
+        // because this member may be that cluster's survivor, recovered under a new name.
         if (refused?.Code == RefusalCode.WrongCluster && options.Register?.Holding is { } holding
             && HelloReader.FormatOfForeignPeer(connection, _handshake, options.Self) is { } theirs)
         {

@@ -3,8 +3,8 @@ using System.Buffers;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// A connection's byte stream, with a reader that wakes periodically and an optional non-blocking write. TLS runs on top of it, and so has both. One
-/// thread reads, and one thread at a time writes.
+/// A connection's byte stream, with a reader that wakes periodically and an optional non-blocking write. TLS runs on top of it, and so gets both
+/// features. One thread reads, and one thread at a time writes.
 /// </summary>
 internal abstract class ConnectionStream : Stream
 {

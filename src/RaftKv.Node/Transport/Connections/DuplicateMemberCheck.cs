@@ -47,7 +47,7 @@ internal sealed class DuplicateMemberCheck(TcpTransportOptions options, Connecto
             MemberStatement.Add(other, statement);
             connection.Send(other.Written.Span);
 
-            // Release 4ad1ca47 recognizes the beginning of this text.
+            // Do not change the beginning of this text: release 4ad1ca47 matches on it.
             return new($"two processes say that they are member {hello.From}, one at {address} and one that connects from "
                 + $"{ConnectionJournal.HostOf(remote)}; {IdentityConflicts.DuplicateAdvice}", RefusalCode.DuplicateMember);
         }

@@ -20,8 +20,8 @@ internal static class HelloReader
     }
 
     /// <summary>
-    /// After a frame of another cluster was rejected, returns that cluster's frame format if the frame was the hello of a member that lists this one.
-    /// Otherwise returns null: a member lookup recognizes another cluster by a response that it cannot read.
+    /// Called after a frame of another cluster was rejected. Returns that cluster's frame format if the frame was a member's hello addressed to this
+    /// member. Otherwise returns null, because a member lookup relies on an unreadable response to recognize another cluster.
     /// </summary>
     public static WireFormat? FormatOfForeignPeer(Connection connection, WireFormat handshake, NodeId self)
     {

@@ -70,7 +70,7 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
         return new Refusal(text, ReadCode(connection, format) ?? CodeOfRelease(text[Beginning.Length..], self, peer)) { IsRemote = true };
     }
 
-    /// <summary>The code of a text that release 4ad1ca47 or an earlier one sent.</summary>
+    /// <summary>Derives the code from the refusal text of release 4ad1ca47 or an earlier one, which send no code.</summary>
     /// <remarks>Those releases also act on these texts, so this build must keep sending them unchanged.</remarks>
     public static RefusalCode CodeOfRelease(string text, NodeId self, NodeId peer) => text switch
     {
@@ -97,7 +97,7 @@ internal sealed record Refusal(string Text, RefusalCode Code = RefusalCode.Other
         }
         catch (Exception e) when (e is IOException or SocketException or ObjectDisposedException)
         {
-            // Earlier releases may reset the connection after the text.
+            // No code follows: earlier releases may reset the connection after the text.
             return null;
         }
     }

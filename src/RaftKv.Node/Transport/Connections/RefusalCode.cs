@@ -38,7 +38,7 @@ internal enum RefusalCode : byte
     /// <summary>The member serves no operators, because its cluster has no credentials to check.</summary>
     Unsecured = 10,
 
-    /// <summary>The TLS handshake failed. This code and the following ones are the dialer's own findings.</summary>
+    /// <summary>The TLS handshake failed. This code and the following ones are determined locally by the dialer.</summary>
     TlsFailed = 128,
 
     /// <summary>The peer accepted the connection, but did not finish the handshake in time.</summary>

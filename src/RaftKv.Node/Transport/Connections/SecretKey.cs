@@ -7,20 +7,22 @@ namespace RaftKv.Node.Transport;
 /// <summary>The keys that prove knowledge of a shared secret.</summary>
 internal sealed class SecretKey(string secret)
 {
-    // Part of the wire format. Every start of a pod with a small CPU limit, and every call of raftkv, pays for it once.
+    // Part of the wire format. Each process pays this cost once, including each run of raftkv and each start of a pod with a small CPU limit.
     private const int Iterations = 100_000;
     private const int CachedMax = 16;
 
     // Derived once in a process, however many transports use the secret.
     private static readonly ConcurrentDictionary<string, Lazy<byte[]>> _derived = new();
 
-    /// <summary>The secret itself, as release 4ad1ca47 and earlier ones use it. A proof lets its receiver test guesses cheaply.</summary>
+    /// <summary>
+    /// The secret itself, as release 4ad1ca47 and earlier ones use it. The receiver of a proof with this key can test guesses cheaply.
+    /// </summary>
     public byte[] Plain { get; } = Encoding.UTF8.GetBytes(secret);
 
-    /// <summary>A key that costs a fraction of a second to derive, and so for each guess.</summary>
+    /// <summary>The stretched key. Deriving it takes a fraction of a second, which an attacker must spend on each guess.</summary>
     /// <remarks>
-    /// The salt is fixed, because a survivor under a new cluster name must be able to tell its former members about itself. Trailing line breaks,
-    /// which a secret from a file has, are ignored.
+    /// The salt is fixed, and not the cluster's name, because a member that was recovered under a new name must still authenticate to its former
+    /// peers. Trailing line breaks, which a secret from a file has, are ignored.
     /// </remarks>
     public byte[] Stretched => field ??= Derive(secret.TrimEnd('\r', '\n'));
 

@@ -25,7 +25,7 @@ internal sealed class SocketStream : ConnectionStream
 
     public override void ProbeByKernel(TimeSpan silenceMax) => TcpKeepalive.Enable(_socket, silenceMax);
 
-    // Closing a socket with unread bytes sends a reset, and Windows then discards what its reader has not taken yet (RFC 9112, 9.6).
+    // Drains the socket first. Closing it with unread bytes sends a reset, and a peer on Windows then discards its own unread data (RFC 9112, 9.6).
     public override void Linger()
     {
         Span<byte> discarded = stackalloc byte[4096];

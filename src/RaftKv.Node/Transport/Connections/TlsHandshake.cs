@@ -17,13 +17,13 @@ internal sealed class TlsHandshake(TcpTransportOptions options)
 {
     private const byte HandshakeRecord = 22;
 
-    // On a platform without TLS 1.3, requesting it fails every connection. Two members that support it negotiate it.
+    // On a platform without TLS 1.3, requesting it fails every connection. Members still negotiate TLS 1.3 if both support it.
     private static readonly SslProtocols _protocols =
         OperatingSystem.IsMacOS() || (OperatingSystem.IsWindows() && !OperatingSystem.IsWindowsVersionAtLeast(10, 0, 20348))
             ? SslProtocols.Tls12
             : SslProtocols.Tls12 | SslProtocols.Tls13;
 
-    /// <summary>Whether this member has certificates or a secret, one of which TLS needs.</summary>
+    /// <summary>Whether TLS is possible, which requires certificates or a secret.</summary>
     public bool IsPossible => options.Certificates is not null || options.SharedSecret is not null;
 
     /// <summary>Whether an address must not be dialed without TLS.</summary>

@@ -10,7 +10,7 @@ public interface ISnapshotReader : IDisposable
     /// <summary>The snapshot's metadata.</summary>
     SnapshotDescription Description { get; }
 
-    /// <summary>Reads at an offset, which is where the last read ended or an earlier one began.</summary>
+    /// <summary>Reads at an offset. The offset is either the end of the last read or the start of an earlier read.</summary>
     /// <param name="offset">Bytes from the beginning.</param>
     /// <param name="destination">The buffer. Fill it completely, unless the snapshot ends first.</param>
     /// <returns>The number of bytes read. It is less than requested only at the end.</returns>

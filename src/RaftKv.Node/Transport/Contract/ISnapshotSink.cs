@@ -6,23 +6,27 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 public interface ISnapshotSink
 {
-    /// <summary>The part that remains of an earlier fetch, or null. Read once, before any other call.</summary>
+    /// <summary>The partial snapshot that the sink kept from an earlier fetch, or null. Read once, before any other call.</summary>
     SnapshotHolding? Held { get; }
 
-    /// <summary>Reads held bytes, to verify them against the sender's. Called in ascending order before the first <see cref="Begin"/>.</summary>
+    /// <summary>
+    /// Reads bytes that were kept from an earlier fetch, to verify them against the sender's. Called in ascending order before the first
+    /// <see cref="Begin"/>.
+    /// </summary>
     /// <param name="offset">Bytes from the beginning.</param>
-    /// <param name="destination">The buffer to fill completely. The range lies within the held bytes.</param>
+    /// <param name="destination">The buffer to fill completely. The range lies within the bytes that were kept.</param>
     void ReadBack(long offset, Span<byte> destination);
 
     /// <summary>Starts or resumes a snapshot. Called again after each reconnection.</summary>
     /// <param name="description">The snapshot's metadata.</param>
     /// <param name="offset">
-    /// Where the transfer starts, in bytes. Discard everything from this offset on. It is above 0 only if the held bytes belong to the same snapshot.
+    /// Where the transfer starts, in bytes. Discard everything from this offset on. It is above 0 only if the bytes already received belong to the
+    /// same snapshot.
     /// </param>
     void Begin(SnapshotDescription description, long offset);
 
     /// <summary>Receives the next bytes, whose checksum has been verified.</summary>
-    /// <param name="offset">The offset in the snapshot, which is always the end of the held bytes.</param>
+    /// <param name="offset">The offset in the snapshot, which is always the end of the bytes already received.</param>
     /// <param name="bytes">At most 512 KiB. Valid until the call returns.</param>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 

@@ -94,7 +94,7 @@ internal sealed class HttpDialer(string clusterId)
             UseCookies = false,
             AllowAutoRedirect = false,
             ActivityHeadersPropagator = null,
-            // The port's certificate names the application, and not the address of one replica.
+            // Accept any certificate, because the port's certificate names the application and not the address of one replica.
             SslOptions = { RemoteCertificateValidationCallback = static (_, _, _, _) => true },
         });
     }

@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftKv;
 
 /// <summary>
-/// One end of an HTTP request that was upgraded to a duplex stream. It signals its release only after it is disposed of and all calls have finished,
-/// because a server reuses the request's objects for the next request.
+/// One end of an HTTP request that was upgraded to a duplex stream. The request is released only after the tunnel is disposed of and all calls have
+/// finished, because a server reuses the request's objects for the next request.
 /// </summary>
 [SuppressMessage("Usage", "CA2213", Justification = "The source has no timer, and calls under way hold its token.")]
 internal sealed class HttpTunnel(Stream inner, Action released) : Stream

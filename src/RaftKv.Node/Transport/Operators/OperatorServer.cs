@@ -3,10 +3,10 @@ namespace RaftKv.Node.Transport;
 /// <summary>Admits operators that present the same credentials as a member, and passes them to the layer above the node.</summary>
 internal sealed class OperatorServer(TcpTransportOptions options)
 {
-    // Each takes a thread.
+    // Limits concurrent operator connections, because each takes a thread.
     private const int AtOnceMax = 16;
 
-    // A stalled backup download keeps the store from reclaiming space.
+    // The timeout for each message. It is needed because a stalled backup download keeps the store from reclaiming space.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     private int _atOnce;

@@ -3,8 +3,8 @@ using RaftKv.Raft.Messages;
 namespace RaftKv.Node.Transport;
 
 /// <summary>
-/// While messages to a peer are frequent, holds a message that only carries the commit index until the next one. Sending it alone would cost a system
-/// call here and a thread wakeup on the peer, for every write.
+/// While messages to a peer are frequent, delays a message that carries only the commit index, and sends it with the next message. Sending it alone
+/// would cost a system call here and a thread wakeup on the peer, for every write.
 /// </summary>
 /// <remarks>
 /// Nothing is dropped or reordered, and Raft tolerates any delay. A peer that forwards writes or reads has callers that wait for the commit index, so
@@ -16,7 +16,7 @@ internal sealed class CommitDelay : IDisposable
     public static readonly TimeSpan DelayMax = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
-    /// How many commit messages in a row must be closely followed by another message before one is delayed, so that few wait in vain.
+    /// Delaying starts after this many commit messages in a row were closely followed by another message. Few delays then run to the timeout.
     /// </summary>
     public const int StreakMin = 8;
 

@@ -11,8 +11,8 @@ internal sealed class InboundPeer
     public bool LacksLeaseReads => _wasConnected && !_hasLeaseReads;
 
     /// <summary>
-    /// Whether a refused connection may start an early election. It may not while the peer can still send, as through a firewall that rejects one
-    /// direction, or if the peer may hold a leader lease.
+    /// Whether a refused connection to the peer may start an early election. False while the peer can still send, as through a firewall that rejects
+    /// only one direction, and if the peer may hold a leader lease.
     /// </summary>
     public bool MayBeGone => LacksLeaseReads && Volatile.Read(ref _connections) == 0;
 

@@ -54,7 +54,8 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
         return FrameStatus.NeedMore;
     }
 
-    // Later frames that a damaged frame swallows are not progress. Otherwise heartbeats alone would keep it growing for hours.
+    // Bytes that contain frame headers are not progress: a frame with a damaged length is swallowing later frames, and heartbeats could feed it for
+    // hours.
     private bool HasProgressed(long bytesAtStart)
     {
         ReadOnlySpan<byte> since = connection.Arrived.All.FirstSpan[(int)bytesAtStart..];
@@ -74,7 +75,7 @@ internal sealed class PeerReceiver(TcpTransportOptions options, NodeId peer, Con
     {
         Span<byte> frame = stackalloc byte[Frame.HeaderBytes];
         Frame.Seal(frame, FrameKind.Keepalive, connection.Format);
-        // A live peer reads continuously, so a full socket means that it has gone.
+        // Close the connection if the socket is full. A live peer reads continuously, so this one has gone.
         if (connection.TrySend(frame) < frame.Length)
             connection.Close("it does not read from the connection");
     }

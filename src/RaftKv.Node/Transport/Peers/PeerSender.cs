@@ -41,8 +41,8 @@ internal sealed class PeerSender : IPoolWork, IDisposable
     private Refusal? _refusal;
     private readonly ConnectionDemand _demand;
 
-    // Held while Flush sends. Guards the five fields below, of which the first is also read without it. While a thread drains the queue, no other
-    // thread touches the last three.
+    // Held while Flush sends. Guards the five fields below; the first is also read without the lock. While a thread drains the queue, no other thread
+    // touches the last three fields.
     private readonly Lock _sending = new();
     private volatile Connection? _connected;
     private Connection? _drained;
@@ -62,7 +62,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         Address = address;
         _receiver = receiver;
         _queue = new PeerQueue(room);
-        // Not by the clock of the options: an application's test may never advance it.
+        // Use real time and not the configured clock, which an application's test may never advance.
         _commitDelay = new CommitDelay(ThreadTime.Instance, SendDelayed);
         _backoff = Backoff.ForMembers(options.Seed ^ (ulong)peer.Value);
         _connector = connector;
@@ -201,7 +201,7 @@ internal sealed class PeerSender : IPoolWork, IDisposable
         }
     }
 
-    // Sends what Flush left.
+    // Sends what Flush could not send without blocking.
     void IPoolWork.Run()
     {
         Connection connection = _drained!;

@@ -19,7 +19,7 @@ internal sealed class SnapshotFetch(
 
     private readonly Backoff _backoff = Backoff.ForMembers(options.Seed ^ (ulong)group.Value);
 
-    // The part of the snapshot that the sink holds, and its checksum.
+    // The part of the snapshot that the sink already has, and its checksum.
     private SnapshotHolding _held;
     private uint _checksum;
     private long _progressAt;
@@ -61,7 +61,7 @@ internal sealed class SnapshotFetch(
             stopping.ThrowIfCancellationRequested();
             if (options.Clock.GetElapsedTime(_progressAt) >= options.SnapshotStallTimeout)
                 return $"nothing was received for {options.SnapshotStallTimeout}: {reason}";
-            // A fetch from another member would start from zero, so wait for this one for as long as the transfer has taken so far.
+            // A fetch from another member would start from zero, so wait for this member for as long as the transfer has already taken.
             TimeSpan away = options.Clock.GetElapsedTime(_heardAt);
             if (isUnreachable && away >= options.SilenceTimeout && away >= options.Clock.GetElapsedTime(begunAt, _progressAt))
                 return $"member {order.From} cannot be reached: {reason}";
@@ -235,7 +235,7 @@ internal sealed class SnapshotFetch(
     {
         if (sink.Held is not { } held)
             return;
-        // The sender has checksums only at chunk boundaries.
+        // Round down to whole chunks, because the sender has checksums only at chunk boundaries.
         held = held with { Bytes = held.Bytes / SnapshotChunk.BytesMax * SnapshotChunk.BytesMax };
         byte[] bytes = new byte[SnapshotChunk.BytesMax];
         for (long offset = 0; offset < held.Bytes;)

@@ -7,7 +7,7 @@ namespace RaftKv.Node.Transport;
 /// <param name="Group">The group.</param>
 /// <param name="AtLeast">The position that the snapshot must include.</param>
 /// <param name="Held">The part that remains from an earlier attempt. Its byte count is 0 if there is none.</param>
-/// <param name="HeldChecksum">CRC-32C of the bytes held.</param>
+/// <param name="HeldChecksum">CRC-32C of that part.</param>
 /// <remarks><code>group: 8, term: 8, index: 8, identity held: 8, bytes held: 8, checksum of them: 4</code></remarks>
 internal readonly record struct SnapshotRequest(GroupId Group, LogPosition AtLeast, SnapshotHolding Held, uint HeldChecksum)
 {

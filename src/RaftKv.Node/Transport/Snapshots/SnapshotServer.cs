@@ -102,7 +102,7 @@ internal sealed class SnapshotServer : IDisposable
         connection.Send(frames.Written.Span);
     }
 
-    // Only the receiver checks the pages, and it closes the connection without a response if one is damaged.
+    // Checks the local state for damage. Pages are sent unchecked, and the receiver closes the connection without a response if one is damaged.
     private static void Verify(SnapshotSession session, Connection owner)
     {
         try

@@ -25,7 +25,7 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
             _owner = owner;
     }
 
-    /// <summary>Returns the offset to resume from: the end of the held bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
+    /// <summary>Returns the offset to resume from: the end of the receiver's bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
     public long Resume(SnapshotHolding held, uint checksum)
     {
         if (held.Id != Description.Id || held.Bytes == 0)

@@ -54,7 +54,7 @@ internal sealed class PeerLookUp(IPeerSource source, AddressFamily? family, Time
         return asked.Result;
     }
 
-    // Prefers one family. A name with both would list each replica twice, and a replica that listens on one is unreachable on the other.
+    // Prefers one address family. A name with both IPv4 and IPv6 addresses would list each replica twice, and a replica may listen on only one.
     private IEnumerable<IPEndPoint> Resolve(EndPoint entry)
     {
         if (entry is not DnsEndPoint name)

@@ -17,8 +17,8 @@ internal sealed class GroupRunner(
     Func<NodeDriver> open, Func<bool, IQuickWork?> beginApply, StatusPublisher publisher, RequestLimit proposals, LeaseClock? lease,
     EntryMemory entries, INodeProbe? probe = null)
 {
-    // An idle group republishes its status this often, to refresh the state of its peers. The interval is deliberately out of step with the usual
-    // election timeout, at which a leader resets its peers' activity flags.
+    // An idle group republishes its status this often, to refresh the state of its peers. The interval deliberately differs from the usual election
+    // timeout, because a leader resets its peers' activity flags at each timeout.
     private const int QuietTicksMax = 7;
 
     private const long DueTicksMax = 20_000;
@@ -63,7 +63,9 @@ internal sealed class GroupRunner(
     /// <summary>Completes when the driver has stopped. It rejects later inputs.</summary>
     public Task Stopped => _stopped.Task;
 
-    /// <summary>Completes when a draining member has handed over what it can, or the driver has stopped.</summary>
+    /// <summary>
+    /// Completes when a draining member has handed over its leadership and voter role as far as possible, or the driver has stopped.
+    /// </summary>
     public Task HandedOver => _handedOver.Task;
 
     /// <inheritdoc cref="Recovery.Over"/>
@@ -196,10 +198,10 @@ internal sealed class GroupRunner(
         _driver.Pump();
     }
 
-    // For a lease, the number of ticks comes from the clock and not from the timer.
+    // With lease reads, the number of ticks comes from the clock and not from the timer, which misses ticks while the process is paused.
     private void HandleInLease(NodeInput input, LeaseClock clock)
     {
-        // More ticks would change nothing, because a leader steps down after an election timeout without responses.
+        // Cap the ticks. More would change nothing, because a leader steps down after an election timeout without responses.
         long due = Math.Min(clock.TakeDue(), DueTicksMax);
         for (long i = 0; i < due; i++)
             _driver.Handle(TickInput.Instance);

@@ -310,7 +310,7 @@ internal sealed class NodeLoop : IPoolWork
         _disk.Begin();
     }
 
-    // Other groups free the memory that this group waits for, so it gets no input of its own then. The loop queues it and pumps it again.
+    // A group that waits for memory gets no input when other groups free some, so the loop queues that group and pumps it again.
     private void Pump(GroupRunner group)
     {
         if (group.Pump() is { } quick)

@@ -5,7 +5,7 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>
 /// Wraps a state machine whose disk may fill up. A batch that finds the disk full waits for space. While space is short, commands that need more are
-/// rejected, and checkpoints are requested, because each frees the space that only the previous one needs.
+/// rejected, and checkpoints are requested, because each checkpoint frees the space of the previous one.
 /// </summary>
 /// <param name="machine">The state machine.</param>
 /// <param name="host">Provides the clock and the apply threads, and logs a shortage.</param>

@@ -17,7 +17,7 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, long id, Action<
     private long _bytesRead;
     private int _isClosed;
 
-    // One for the open snapshot, and one for a read in flight. The driver cancels without waiting for the disk, and the last user disposes.
+    // Reference count: one for the open snapshot, and one for a read in flight. The last user disposes, so a cancellation never waits for the disk.
     private int _users = 1;
 
     /// <summary>Completes with this snapshot, or with null if the log no longer reaches back to it.</summary>

@@ -7,12 +7,14 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Workers;
 
 /// <summary>Reports a second cluster or a duplicate member (<see cref="IdentityConflicts"/>) in the log and the status. Thread-safe.</summary>
-/// <remarks>A finding has the same text whether a handshake or a probe made it. Only the released event ids differ.</remarks>
+/// <remarks>
+/// A conflict has the same text whether a handshake or a probe detected it. Only the event IDs differ, because both are already released.
+/// </remarks>
 /// <param name="self">This member's ID.</param>
 /// <param name="clusterId">The cluster's name.</param>
 /// <param name="logger">The logger.</param>
 /// <param name="time">The clock.</param>
-/// <param name="own">Describes this member's data. Returns null while the data is being opened, when its revision would be too low.</param>
+/// <param name="own">Describes this member's data. Returns null while the data is being opened, because its revision would be too low then.</param>
 internal sealed class ClusterConflicts(NodeId self, string clusterId, ILogger logger, TimeProvider time, Func<MemberHistory?> own)
 {
     private const string Advice =

@@ -136,7 +136,7 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
                 .. _groups.Where(pair => pair.Value.Disk != 0).OrderBy(pair => !pair.Value.Has(to)).Take(MemberStatement.GroupsMax - history.Length)
                     .Select(pair => new GroupStatement(pair.Key, pair.Value.Identity, pair.Value.Disk)),
             ];
-            // A statement without rows means that the directory is empty.
+            // Omit the history row if there are no groups, because a statement without rows means that the directory is empty.
             return new MemberStatement(run, groups.Length == 0 ? [] : [.. groups, .. history]);
         }
     }
@@ -166,12 +166,12 @@ internal sealed class MemberRegister(NodeId self, string clusterId, long run, Cl
         return foreign is null || conflicts is null ? foreign : conflicts.ReportClusters(member, foreign, MemberHistory.Of(statement));
     }
 
-    // A member that is being added is recorded without an incarnation.
+    // Also accepts a member that is being added, which is recorded without an incarnation.
     private bool IsOnRecord(Entry own, NodeId member, GroupStatement stated) =>
         (own.Has(member) && own.Present!.IncarnationOf(member) == 0)
         || _disks.Contains((stated.Group, new MemberIncarnation(member, stated.Disk)));
 
-    // Before an identity exists, a late initial member cannot be told apart from a member of another cluster.
+    // Until an identity exists, any empty member is accepted: a late initial member cannot be distinguished from a member of another cluster.
     private bool AcceptsEmptyMember(NodeId member)
     {
         bool isIdentified = false;

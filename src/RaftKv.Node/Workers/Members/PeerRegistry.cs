@@ -36,7 +36,7 @@ internal sealed class PeerRegistry(NodeId self, IReadOnlyDictionary<NodeId, EndP
     {
         lock (_lock)
         {
-            // On a host with many groups, most have the same members, so another group usually changes nothing.
+            // On a host with many groups, most have the same members, so adding a group usually leaves the peers unchanged.
             bool isNews = _groups.Count == 0;
             foreach (NodeId member in configuration.Members())
             {

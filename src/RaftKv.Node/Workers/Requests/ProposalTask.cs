@@ -57,7 +57,7 @@ internal sealed class ProposalTask : ProposalInput
 
     private void Release()
     {
-        // Not pooled, because the driver's queue of uncommitted proposals may still refer to it.
+        // Do not pool a proposal that completes on commit, because the driver's queue of uncommitted proposals may still refer to it.
         if (_endsCommitted)
             return;
         Forget();

@@ -79,7 +79,7 @@ internal sealed class LeaderChanges
     {
         LeaderChange last = Last;
         bool isLost = changed.Leader == NodeId.None;
-        // A follower that does not campaign drops its leader without a role change.
+        // A follower that cannot campaign loses its leader without a role change, so no earlier event has set the cause.
         if (isLost && changed.Term == last.Term)
             _cause ??= LeaderChangeReason.LeaderSilent;
         // Keep the cause of the loss until there is a new leader.
