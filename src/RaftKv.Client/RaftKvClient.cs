@@ -212,13 +212,13 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         catch (RaftKvException lost) when (lost is { Outcome: WriteOutcome.Applied, InnerException: RpcException status }
             && status.Status.Detail != WriteStatuses.Changed && !TransactionWrites.AreCertain(Operation.Nested(transaction)))
         {
-            // The transaction has run, but it may have taken a branch that writes nothing.
+            // Report an unknown outcome: the transaction has run, but it may have taken a branch that writes nothing.
             string message = $"{lost.Message.TrimEnd('.')}. The write may have happened.";
             throw new RaftKvException(message, WriteOutcome.Unknown, inner: status) { Error = lost.Error };
         }
         catch (RpcException refused)
         {
-            // The server does not report which of the reads it rejected.
+            // The server does not report which read it rejected. Assume the newest for a future revision, and the oldest for a compacted one.
             IEnumerable<RangeOperation> reads = ReadsOfThePast(transaction).OrderBy(read => read.Revision);
             RangeOperation read = Failures.IsFuture(refused) ? reads.Last() : reads.First();
             throw await ExplainAsync(refused, read.Keys, read.Revision, cancellationToken).ConfigureAwait(false);
@@ -292,7 +292,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             _ => [],
         });
 
-    // etcd's error does not include the available revisions. A watch reports the compacted revision, and any read the current one.
+    // Builds the exception with the available revisions, which etcd's error lacks. A watch reports the compacted revision, and a read the current
+    // one.
     private async Task<Exception> ExplainAsync(
         RpcException refused, KeyRange range, long revision, CancellationToken cancellationToken, bool isCompacting = false)
     {
@@ -308,7 +309,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         WatchOptions since = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
         try
         {
-            // If the history exists, a value was dropped. The change that replaced it then ends the watch at once.
+            // If the watch delivers a batch, the history is intact, so a value was dropped. The change that replaced the value arrives immediately.
             await foreach (WatchBatch batch in WatchAsync(isCompacting || Interval.IsEmpty(range) ? key : range, since, enough.Token)
                 .ConfigureAwait(false))
             {

@@ -105,7 +105,7 @@ public sealed class RaftKvClientOptions
         List<string> mistakes = [.. Mistakes()];
         List<Uri> addresses = [];
         string scheme = TrustedCaFile is null && CertificateFile is null ? "http" : "https";
-        // A password may contain commas, so everything up to the last @ is one part, of which only the end is shown.
+        // Do not split before the last @, because a password may contain commas. Error messages show only the text after the @.
         int at = EndPoints.LastIndexOf('@') + 1;
         IEnumerable<string> parts = EndPoints[at..].Split(',').Select((part, index) => (index == 0 ? EndPoints[..at] + part : part).Trim());
         foreach (string part in parts.Where(part => part.Length > 0))

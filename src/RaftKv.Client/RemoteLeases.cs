@@ -23,7 +23,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             LeaseGrantRequest request = new() { ID = lease, TTL = seconds };
             try
             {
-                // The ID of a lease for expiring keys is random too, so it is safe to repeat the grant.
+                // A grant with a random ID is safe to retry. That includes the leases for expiring keys, whose IDs are random too.
                 CallKind kind = id == 0 || ExpiryLeaseIds.Contains(id) ? CallKind.Repeatable : CallKind.Write;
                 LeaseGrantResponse granted =
                     await calls.RunAsync(kind, attempt => GrantAsync(attempt, request), cancellationToken).ConfigureAwait(false);
@@ -31,7 +31,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
             }
             catch (RaftKvException taken) when (id == 0 && taken.Error == RaftKvError.LeaseTaken)
             {
-                // Another ID is generated.
+                // The random ID is in use. Retry with a new one.
             }
         }
     }
@@ -97,7 +97,7 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
         }
         catch (Exception e) when (e is not RpcException)
         {
-            // A write fails with various exceptions when the connection breaks. The read below reports all of them as an RpcException.
+            // Ignore the failed write, whose exception type varies. The read below reports the broken connection as an RpcException.
         }
         return await call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false)
             ? call.ResponseStream.Current.TTL

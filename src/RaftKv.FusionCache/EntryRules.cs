@@ -14,7 +14,7 @@ namespace RaftKv.Caching;
 /// <param name="logger">Reports values that are not cached.</param>
 internal sealed partial class EntryRules(IServiceProvider services, bool hasSizeLimit, ILogger logger)
 {
-    // Null unless the application configures these options. Their default limits would otherwise make every cache serialize its values.
+    // Null unless the application configures HybridCacheOptions. Applying the default limits would make every cache serialize its values.
     private readonly HybridCacheOptions? _configured =
         services.GetServices<IConfigureOptions<HybridCacheOptions>>().Any() || services.GetServices<IPostConfigureOptions<HybridCacheOptions>>().Any()
             ? services.GetRequiredService<IOptions<HybridCacheOptions>>().Value
@@ -60,7 +60,7 @@ internal sealed partial class EntryRules(IServiceProvider services, bool hasSize
         }
         catch (Exception failure)
         {
-            // Serializers are application code, and can throw any exception. Only a size limit makes the size essential.
+            // Serializers are application code, and can throw any exception. Cache the value anyway, unless a size limit requires its size.
             return !hasSizeLimit || Refuse<T>("its size is needed for SizeLimit, but it cannot be serialized. Add a serializer for it", failure);
         }
         entry.Size = serialized.WrittenCount;

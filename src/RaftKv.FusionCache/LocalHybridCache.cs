@@ -35,7 +35,7 @@ internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : H
         configure?.Invoke(options);
         if (options.DefaultEntryOptions != defaults)
             options.DefaultEntryOptions = options.DefaultEntryOptions.Duplicate().SetSkipBackplaneNotifications(true);
-        // A removal by tag is stored as an entry, which a full memory cache must not reject.
+        // FusionCache stores a removal by tag as a cache entry. Give it size 0, so that a full memory cache does not reject it.
         options.TagsDefaultEntryOptions.Size = 0;
         return options;
     }
@@ -79,13 +79,13 @@ internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : H
                     (call.Failure, context.Options.SkipMemoryCacheWrite) = (shared, true);
                     return default!;
                 }
-                // If the other call did cache its value, that value has been invalidated since, and must not return to the cache.
+                // Do not cache the other call's result. If that call cached it, the entry has been invalidated since, and must not come back.
                 context.Options.SkipMemoryCacheWrite = shared.IsCompletedSuccessfully;
                 return await shared.ConfigureAwait(false);
             }
             Task<T> outcome = RunAsync(token);
             await ((Task)outcome).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            // A canceled caller must not fail the other callers.
+            // Do not share the outcome of a canceled call, because that would fail the other callers.
             if (!token.IsCancellationRequested)
                 _waiting.Share(key, call.Flags, outcome);
             T value = await outcome.ConfigureAwait(false);
@@ -111,7 +111,7 @@ internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : H
     public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
         WaitAsync(StartRemoval(key), cancellationToken);
 
-    // The base class removes one key after the other. The later keys would then stay cached while an earlier removal waits for the store.
+    // Starts all removals at once. The base class removes keys sequentially, so later keys would stay cached while one removal waits for the store.
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
         WaitAsync(Task.WhenAll((keys ?? []).Select(StartRemoval)), cancellationToken);
 
@@ -126,14 +126,14 @@ internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : H
     // The caller has usually changed its data already, so an aborted request cancels only the wait and never the invalidation.
     private static ValueTask WaitAsync(Task invalidation, CancellationToken token) => new(invalidation.WaitAsync(token));
 
-    // GetOrDefault is used only if stale values are wanted. If the entry has a removed tag, it notifies all replicas, and waits for the store.
+    // Avoids GetOrDefault unless stale values are allowed. For an entry with a removed tag, it notifies all replicas and waits for the store.
     private ValueTask<T?> PeekAsync<T>(string key, CancellationToken token) => cache.DefaultEntryOptions.AllowStaleOnReadOnly
         ? cache.GetOrDefaultAsync<T>(key, default, options: null, token)
         : cache.GetOrSetAsync(key, default(T), Peek, tags: null, token);
 
     private Task StartRemoval(string key) => cache.RemoveAsync(key, Everywhere, CancellationToken.None).AsTask();
 
-    // FusionCache applies a removal of the wildcard tag only on the other replicas.
+    // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
     private Task StartRemovalByTag(string tag) =>
         tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : cache.RemoveByTagAsync(tag).AsTask();
 }

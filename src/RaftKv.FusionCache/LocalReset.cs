@@ -16,8 +16,8 @@ internal sealed class LocalReset(IFusionCache cache, FusionCacheOptions options,
 
     public async Task RunAsync(Func<BackplaneMessage, ValueTask> receive, CancellationToken token)
     {
-        // Expiring an entry keeps it as a fail-safe value. With a distributed cache, that value is kept there, and the entry is removed instead:
-        // a removal works with the earliest timestamp, so it does not cancel the writes that FusionCache's auto-recovery has yet to repeat.
+        // Expire each entry, which keeps it as a fail-safe value. With a distributed cache, which has that value, remove the entry instead. A removal
+        // works with the earliest timestamp, so it does not cancel the writes that FusionCache's auto-recovery has yet to retry.
         foreach (string key in entries.ListKeys())
         {
             await receive(cache.HasDistributedCache

@@ -6,7 +6,7 @@ namespace RaftKv.Caching;
 /// <param name="put">Writes a value to the backplane's key.</param>
 internal sealed class Outbox(Func<byte[], Task> put)
 {
-    // Beyond this bound, one empty notification replaces all unsent ones. It makes every replica reset its in-memory copies.
+    // With more unsent notifications than this, one empty notification replaces them all. It makes every replica reset its in-memory copies.
     private const int UnsentMax = 10_000;
     private const int ConcurrentPutsMax = 64;
 
@@ -23,7 +23,7 @@ internal sealed class Outbox(Func<byte[], Task> put)
         {
             lock (_unsent)
             {
-                // An invalid request, such as one with a huge cache key, would never succeed.
+                // Fall back to a reset of all replicas. An invalid request, such as one with a huge cache key, would fail on every retry.
                 if (_unsent.Count >= UnsentMax || failure is InvalidRequestException)
                     _hasOverflowed = true;
                 else if (!(_unsent.GetValueOrDefault((message.CacheKey, message.Action))?.Timestamp > message.Timestamp))

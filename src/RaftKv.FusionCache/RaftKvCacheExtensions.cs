@@ -33,7 +33,7 @@ public static class RaftKvCacheExtensions
         builder.Services.AddSingleton<HybridCache>(provider =>
         {
             FusionCacheOptions options = LocalHybridCache.CreateOptions(configure);
-            // A size limit covers everything in the application's memory cache, so the entries must be stored there.
+            // With a SizeLimit, store the entries in the application's memory cache, so that they count toward the limit.
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             LocalEntries entries = new(hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());

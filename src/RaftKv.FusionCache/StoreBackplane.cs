@@ -116,15 +116,15 @@ internal sealed partial class StoreBackplane(
         }
     }
 
-    // Resumes after the last received notification if possible. One attempt is enough: if it makes no progress, the history is compacted, belongs to
-    // another cluster, or cannot be watched.
+    // Resumes after the last received notification, or else resets the cache. Each position is tried only once: if the watch makes no progress, the
+    // history is compacted, belongs to another cluster, or cannot be watched.
     private async Task<long> ChoosePositionAsync(RangeResult start, bool isReconnection, BackplaneSubscriptionOptions subscription)
     {
         KeyValue? stored = start.Items.SingleOrDefault();
         bool hasMissed = _position is null ? isReconnection : !AreSame(stored, _received);
         if (hasMissed && stored?.ModRevision > _position && _resumedFrom != _position)
             return (_resumedFrom = _position).Value;
-        // The first election of a new cluster often delays the first connection. That is not worth a log entry if no notification is stored.
+        // A new cluster's first election often delays the first connection. Do not log the reset in that case, unless a notification is stored.
         if (hasMissed)
             await ResetAsync(subscription, isLogged: _position is not null || stored is not null).ConfigureAwait(false);
         (_received, _position) = (stored, start.Revision);
@@ -149,7 +149,7 @@ internal sealed partial class StoreBackplane(
         {
             foreach (WatchEvent change in batch.Events)
             {
-                // The previous value differs if a client has resumed its watch on a cluster with another history.
+                // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
                 if (AreSame(change.Previous, _received) && Read(change.Current) is { } message)
                 {
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no

@@ -18,7 +18,7 @@ public static class QueueExtensions
     /// <param name="name">The queue's name.</param>
     /// <param name="type">The JSON type information of the items. An item that cannot be deserialized fails like any other.</param>
     /// <param name="options">The concurrency and the retries. Default null, for the defaults.</param>
-    /// <remarks>At shutdown, the replica takes no more items, and finishes those in work within the host's shutdown timeout.</remarks>
+    /// <remarks>At shutdown, the replica takes no more items, and finishes the items in progress within the host's shutdown timeout.</remarks>
     /// <exception cref="ArgumentException">The name is empty, the queue already has a handler, or an option is out of range.</exception>
     public static RaftKvBuilder AddQueueHandler<T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
         this RaftKvBuilder builder, string name, JsonTypeInfo<T> type, QueueHandlerOptions? options = null)

@@ -15,7 +15,7 @@ internal static class Recovery
     }
 
     // Waits without a timeout for committed entries to be applied. The exception is a single voter whose disk accepts no writes: it cannot commit the
-    // rest of its log, so it opens with what it has.
+    // rest of its log, so it opens with the entries that it has applied.
     private static async Task ApplyAsync(RaftNode node, KeyValueStoreOptions options, CancellationToken cancellationToken)
     {
         while (true)

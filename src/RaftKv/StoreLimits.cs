@@ -3,7 +3,7 @@ namespace RaftKv;
 /// <summary>The valid ranges of a store's options. The server keeps the options that it derives within these ranges.</summary>
 internal static class StoreLimits
 {
-    /// <summary>A bound of the valid range for the maximum request size.</summary>
+    /// <summary>The smallest valid limit for the size of a request.</summary>
     public const int RequestBytesMin = 1024;
 
     /// <inheritdoc cref="RequestBytesMin"/>

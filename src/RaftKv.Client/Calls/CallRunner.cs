@@ -20,7 +20,7 @@ internal sealed class CallRunner(
 
     private readonly Deadlines _deadlines = new(time);
 
-    // No attempt starts after this time. The deadline would interrupt it, and leave its outcome unknown.
+    // No attempt starts after this much of the timeout. The deadline would interrupt such an attempt, and leave its outcome unknown.
     private readonly TimeSpan _lastStart = timeout * 0.95;
 
     /// <summary>Sends a request, and retries it as its kind allows.</summary>
@@ -89,7 +89,7 @@ internal sealed class CallRunner(
             cancellationToken.ThrowIfCancellationRequested();
             if (Failures.IsCompacted(failed) || Failures.IsFuture(failed))
                 throw failed;
-            // Members may have different limits, so an earlier attempt at another member may have been accepted.
+            // Report an invalid request only if no earlier attempt may have been applied. Another member, with other limits, may have accepted one.
             if (!mayHaveHappened && Failures.InvalidRequest(failed) is { } invalid)
                 throw invalid;
             Verdict verdict = Failures.Judge(failed);

@@ -5,7 +5,7 @@ using static RaftKv.Verdicts;
 
 namespace RaftKv.Client.Calls;
 
-/// <summary>Classifies failed calls. It goes mainly by etcd's error texts, because the status codes differ between versions.</summary>
+/// <summary>Classifies failed calls. It relies mainly on etcd's error texts, because the status codes differ between versions.</summary>
 internal static class Failures
 {
     private const string Compacted = "etcdserver: mvcc: required revision has been compacted";
@@ -52,7 +52,7 @@ internal static class Failures
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => NoResponse,
             StatusCode.ResourceExhausted when IsAboutAnswer(failed.Status.Detail) =>
                 new Verdict(RaftKvError.AnswerTooLarge, Retry.Never, WriteOutcome.Applied),
-            // Usually a proxy's limit. The proxy may already have forwarded the request.
+            // This status usually comes from a proxy's limit. The outcome is unknown, because the proxy may already have forwarded the request.
             StatusCode.ResourceExhausted => new Verdict(RaftKvError.Busy, Retry.Later, WriteOutcome.Unknown),
             StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.FailedPrecondition or StatusCode.OutOfRange =>
                 Refusal(RaftKvError.Unspecified),

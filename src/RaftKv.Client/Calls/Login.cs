@@ -17,7 +17,7 @@ internal sealed class Login(string? user, string? password, bool showsCertificat
     public bool HasUser => user is not null;
 
     /// <summary>
-    /// Whether to log in before the first request. A server that sees a certificate uses that identity, and never asks for a token.
+    /// Whether to log in before the first request. Otherwise a server would use the client certificate's identity, and never ask for a token.
     /// </summary>
     public bool IsDue => showsCertificate && HasUser && !Present.HaveToken && !_wasNotNeeded;
 

@@ -34,7 +34,9 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
     private int _togetherMax = TogetherMax;
     private int _valueBytes;
 
-    /// <summary>Whether a read may be batched. Serializable reads need no leader, and reads at a revision can fail, so those go alone.</summary>
+    /// <summary>
+    /// Whether a read may be batched. Serializable reads need no leader, and reads at a revision can fail, so both are sent individually.
+    /// </summary>
     public static bool MayShare(RangeRequest request) => request is { Serializable: false, Revision: 0, RangeEnd.IsEmpty: true };
 
     /// <summary>Reads one key.</summary>
@@ -91,7 +93,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
             Begin();
     }
 
-    // Post the batch, so that it uses neither the time nor the execution context of whichever caller triggered it.
+    // Runs the batch on the scheduler, so that it does not use the thread or the execution context of the caller that triggered it.
     private void Begin() => _scheduler.Post(() => _ = AskAsync());
 
     private async Task AskAsync()
@@ -110,7 +112,7 @@ internal sealed class SharedReads(CallRunner calls, TimeProvider time)
         lock (_lock)
         {
             long now = time.GetTimestamp();
-            // If this request stalled, an extra one has already replaced it.
+            // More requests than the limit means that an extra one was started during a stall. It has taken over this request's slot.
             bool isReplaced = _underWay > RequestsMax && !IsStuck(now);
             _lastMove = now;
             if (_waiting.Count > 0 && !isReplaced)

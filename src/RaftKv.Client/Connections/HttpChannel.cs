@@ -38,7 +38,7 @@ internal sealed class HttpChannel : IChannel
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.ToolHeader, Uri.EscapeDataString(account));
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
-            // Given a handler instead, the channel would manage connections itself, and back off for up to two minutes after a failure.
+            // Pass an HttpClient. With a handler, the channel would manage connections itself, and back off for up to two minutes after a failure.
             HttpClient = _http,
             MaxReceiveMessageSize = options.AnswerBytesMax,
             MaxSendMessageSize = null,
@@ -76,7 +76,7 @@ internal sealed class HttpChannel : IChannel
         Socket socket = await Dialer.DialAsync(addresses, place.Port, cancellationToken).ConfigureAwait(false);
         TcpKeepalive.Enable(socket, _silenceMax);
         WatchedStream plain = new(socket, _closed);
-        // TLS is set up here, because the handler would keep using the certificates that the files held at the start.
+        // Set up TLS here and not in the handler, which would keep using the certificates that it loaded at startup.
         return _tls is null ? plain : await _tls.SecureAsync(plain, _probeAddress.IdnHost, cancellationToken).ConfigureAwait(false);
     }
 

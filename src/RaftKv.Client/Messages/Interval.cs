@@ -18,7 +18,7 @@ internal readonly record struct Interval(ByteString Key, ByteString End)
             return new Interval(key, Zero);
         if (!IsEmpty(range))
             return new Interval(key, ByteString.CopyFrom(end.Span));
-        // Encode an empty range with its start as its end, because the given end could be mistaken for one of the two special values.
+        // Encode an empty range as [start, start). Its original end could be mistaken for the marker of a single key or an unbounded range.
         key = key.Equals(Zero) ? AfterZero : key;
         return new Interval(key, key);
     }

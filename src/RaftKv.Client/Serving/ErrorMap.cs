@@ -47,7 +47,7 @@ internal static class ErrorMap
         RaftKvError.InvalidTarget => EtcdStatus.BadTransferee,
         RaftKvError.NoSpace => EtcdStatus.NoSpace,
         RaftKvError.Witness => new Status(StatusCode.Unavailable, WriteStatuses.Witness),
-        // Clients retry Unavailable, so a refusal that would be repeated needs another code.
+        // Clients retry after Unavailable, so use other codes for this error, which a retry would only repeat.
         RaftKvError.AnswerTooLarge => failed.Outcome switch
         {
             WriteOutcome.Applied => new Status(StatusCode.ResourceExhausted, WriteStatuses.AnswerNotKept),

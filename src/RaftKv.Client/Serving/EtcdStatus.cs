@@ -67,7 +67,7 @@ internal static class EtcdStatus
         new(StatusCode.Unknown, "etcdserver: re-configuration failed due to not enough started members");
     public static readonly Status TooManyRequests = new(StatusCode.Unknown, "etcdserver: too many requests");
 
-    // Combines a text that clients know with a code that makes them retry.
+    // Uses etcd's "too many requests" text, which clients recognize, with a status code that makes them retry.
     public static readonly Status NoMemory = new(StatusCode.ResourceExhausted, TooManyRequests.Detail);
 
     public static readonly Status RequestTooLarge = new(StatusCode.InvalidArgument, "etcdserver: request is too large");

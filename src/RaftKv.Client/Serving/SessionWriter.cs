@@ -17,8 +17,8 @@ internal static class SessionWriter
         }
         catch (RaftKvException failed) when (failed.Error == RaftKvError.AnswerTooLarge)
         {
-            // Clients of release 0.1 know only two of the texts. For the others, the code Aborted makes them report an unknown outcome without
-            // retrying.
+            // Clients of release 0.1 know only two of these texts. Send the others as Aborted, which those clients report as unknown and do not
+            // retry.
             string text = WriteStatuses.OfLostResponse(failed, operation);
             bool isOld = text is WriteStatuses.AnswerNotKept or WriteStatuses.AnswerTooLarge;
             throw new Status(isOld ? StatusCode.ResourceExhausted : StatusCode.Aborted, text).Error();

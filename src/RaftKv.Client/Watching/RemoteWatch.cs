@@ -46,7 +46,7 @@ internal sealed class RemoteWatch(KeyRange range, WatchOptions options, long nex
             WatchId = id,
             PrevKv = options.IncludePrevious,
             Fragment = true,
-            // Progress advances an idle watch's resume revision, which could otherwise be compacted.
+            // Progress notifications advance an idle watch's resume revision, so that it does not fall behind a compaction.
             ProgressNotify = true,
         };
         if (options.ExcludePuts)

@@ -18,7 +18,7 @@ internal sealed class CacheDeclarer(CallRunner calls, TimeProvider time, ILogger
         if (_declarations.Due(key, value, options) is not { } prefix)
             return;
         DeclareCacheRequest request = new() { KeyPrefix = ByteString.CopyFrom(prefix.Span) };
-        // Run it as a read, because it is safe to retry, and its failure means that the put was not applied.
+        // Send the declaration as a read: it is safe to retry, and if it fails, the caller's put was definitely not applied.
         if (await calls.RunAsync(CallKind.Read, attempt => SendAsync(request, attempt), token).ConfigureAwait(false) is not { } refusal)
             _declarations.Declared(prefix);
         else if (_declarations.Refused())

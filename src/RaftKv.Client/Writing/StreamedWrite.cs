@@ -5,7 +5,7 @@ using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
 
-/// <summary>One attempt of a write on a stream. It is either taken for sending or failed as unsent, never both.</summary>
+/// <summary>One attempt of a write on a stream. It is either claimed for sending or failed before it is sent, never both.</summary>
 internal sealed class StreamedWrite(SessionWrite write, int bytes, Scheduler scheduler) : TaskCompletionSource<SessionResult>
 {
     private const int Waiting = 0;

@@ -106,7 +106,7 @@ internal sealed class WriteStream
     {
         lock (_lock)
         {
-            // The initial room leaves space for one more write of the maximum size.
+            // The loop adds a write before it knows that the write fits, so reserve space for one write of the maximum size.
             for (int room = SessionWrites.BatchBytesMax - WriteBytesMax - (2 * FramingBytes);
                 room >= 0 && batch.Writes.Count < SessionWrites.BatchWritesMax && _waiting.Reader.TryRead(out StreamedWrite? next);)
             {

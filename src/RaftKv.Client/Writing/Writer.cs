@@ -89,8 +89,8 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
         }
         catch (RpcException failed) when (failed.Status.DebugException is null && Failures.Judge(failed).Retry is Retry.Never or Retry.Elsewhere)
         {
-            // The server is etcd, an older release, or a proxy that passes only etcd's calls. For any other cause, the plain write fails too and
-            // reports it.
+            // Stop using sessions: the server is etcd, an older release, or a proxy that forwards only etcd's calls. If the cause is something else,
+            // the write without a session fails too and reports it.
             throw TurnSessionsOff();
         }
         catch (RpcException failed)
@@ -174,7 +174,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
                 catch (RpcException failed) when (failed is not UnsentException
                     && failed.Status is { StatusCode: StatusCode.Unknown, Detail: WriteStatuses.TooManyRequests })
                 {
-                    // Servers of release 0.1 send this error even if the outcome is unknown. Later servers reject a session write with another code.
+                    // Report an unknown outcome: release 0.1 sends this error even if the write may have been applied. Later ones use another code.
                     throw new RpcException(new Status(StatusCode.ResourceExhausted, "The server is overloaded."));
                 }
                 catch (RpcException failed)

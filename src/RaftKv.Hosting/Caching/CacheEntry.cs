@@ -55,7 +55,7 @@ internal readonly record struct CacheEntry(long EndsAt, TimeSpan Sliding, long U
         byte[] stored = new byte[HeaderBytes + Value.Length];
         DeclaredCachePrefixes.Mark.CopyTo(stored);
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(1), EndsAt);
-        // Release 0.1.0 checks only whether this field is zero, so replicas of both releases can share entries.
+        // The field also holds UsedUntil. Release 0.1.0 only checks it for zero, so replicas of both releases can share entries.
         long sliding = UsedUntil == 0 ? (long)Sliding.TotalMilliseconds : long.MinValue | (SlidingSeconds << 32) | UsedUntil;
         BinaryPrimitives.WriteInt64LittleEndian(stored.AsSpan(9), sliding);
         Value.CopyTo(stored.AsMemory(HeaderBytes));

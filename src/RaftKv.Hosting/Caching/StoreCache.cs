@@ -90,8 +90,7 @@ internal sealed class StoreCache(IKeyValueStore store, string prefix, TimeProvid
     {
         if (entry.Sliding == TimeSpan.Zero)
         {
-            // Reads check the entry's own expiration, so the lease can be coarse. Rounding up to a power of two lets entries with different lifetimes
-            // share it.
+            // Reads enforce the exact expiration, so round the lease up to a power of two. Entries with different lifetimes can then share a lease.
             TimeSpan life = DateTimeOffset.FromUnixTimeMilliseconds(entry.EndsAt) - time.GetUtcNow();
             TimeSpan coarse = TimeSpan.FromSeconds((long)BitOperations.RoundUpToPowerOf2((ulong)Math.Max(1, Math.Ceiling(life.TotalSeconds))));
             return entry.EndsAt == 0 || coarse > ILeases.TimeToLiveMax

@@ -68,12 +68,12 @@ internal sealed class DeferredStopServer : IServer
         await drained.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (drained.IsCompleted)
             return;
-        // The host's timeout has passed. The members stay connected, because the remaining services still have to release their locks.
+        // The shutdown timeout has passed. Abort the requests, but keep the members connected, because other services must still release locks.
         _endpoint.AbortRequests();
         await drained.WaitAsync(AbortTime, TimeProvider.System, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    // The service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.
+    // Does nothing: the service container disposes of Kestrel, and Kestrel's Dispose waits until it has stopped.
     public void Dispose()
     {
     }

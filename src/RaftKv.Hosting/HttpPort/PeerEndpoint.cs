@@ -95,7 +95,7 @@ internal sealed class PeerEndpoint(IServiceProvider services) : IStartupFilter
     }
 
     // The member enforces its own timeouts and limits, including for unauthenticated clients. Metrics are disabled, because a request that lasts for
-    // days would distort the application's latency figures.
+    // days would skew the application's latency figures.
     private static void LiftLimits(IFeatureCollection features)
     {
         if (features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)

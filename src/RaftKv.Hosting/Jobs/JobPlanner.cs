@@ -26,7 +26,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
     public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others, TimeSpan age)
     {
         DateTimeOffset[] clocks = [.. others.Append(now).Order()];
-        // If exactly half of the clocks are far behind the job's progress, ignore them. Otherwise one bad clock out of two could stop the job.
+        // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
         if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
             clocks = clocks[(clocks.Length / 2)..];
         DateTimeOffset passed = clocks[(clocks.Length - 1) / 2];
@@ -43,7 +43,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
             return state with { HasPeers = false };
         if (clocks.Length >= 3 && !state.HasPeers)
         {
-            // The first replica of a new job set the cursor by its own clock. If that clock was behind, the time in between does not count as missed.
+            // A new job's first replica set the cursor by its own clock. If that was behind, skip ahead, so the gap is not treated as missed.
             bool wasCreatedBehind = state.LastRun is null && passed - now > JobState.ClockTolerance;
             return state with { HasPeers = true, Cursor = wasCreatedBehind ? passed : state.Cursor };
         }

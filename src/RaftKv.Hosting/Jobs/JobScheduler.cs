@@ -27,7 +27,8 @@ internal sealed class JobScheduler(
     private volatile JobState? _state;
     private volatile string? _problem;
 
-    // The host creates the scheduler when it starts. Null once the job has had a state, so that deleting the state starts the job from then.
+    // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
+    // of the deletion.
     private (DateTimeOffset Time, long Timestamp)? _start = (clock.GetUtcNow(), clock.GetTimestamp());
 
     public JobDefinition Job => job;
@@ -135,7 +136,7 @@ internal sealed class JobScheduler(
         return true;
     }
 
-    // Time counts only if both the wall clock and the monotonic clock have measured it, because the wall clock may be set soon after the start.
+    // The time since the start, by the wall clock or the monotonic clock, whichever is less. The wall clock may be adjusted soon after the start.
     private TimeSpan AgeAt(DateTimeOffset now) => _start is var (time, timestamp)
         ? TimeSpan.FromTicks(Math.Max(0, Math.Min((now - time).Ticks, clock.GetElapsedTime(timestamp).Ticks)))
         : TimeSpan.Zero;
@@ -154,11 +155,11 @@ internal sealed class JobScheduler(
             await _executor.RunAsync(next, result.Revision, registration).ConfigureAwait(false);
     }
 
-    // Reduces a clock reading to what affects the planner's decision.
+    // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
     private (DateTimeOffset? Due, bool IsBehind) Vote(JobState? state, DateTimeOffset reading) =>
         state is null ? default : (state.FindDue(job.ScheduleOf(state), reading, MissedRuns.RunOnce), state.IsAheadOf(reading));
 
-    // Returns when the job's keys or this replica's vote have changed, or a timeout has passed.
+    // Returns when the job's keys or the result of Vote have changed, or a timeout has passed.
     private async Task WaitAsync(JobState? state, DateTimeOffset since, long revision, JobPlanner planner, CancellationToken ended)
     {
         using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(ended);

@@ -23,7 +23,7 @@ internal sealed record JobState
     /// <summary>Ascending ranges that contain every completed due time. They prevent repeated runs after the cursor has moved back.</summary>
     public required IReadOnlyList<TimeRange> Completed { get; init; }
 
-    /// <summary>Whether three or more replicas have been registered since a replica last ran the job alone.</summary>
+    /// <summary>Whether the job has had three or more replicas at once. It is cleared when a replica runs the job alone.</summary>
     public bool HasPeers { get; init; }
 
     /// <summary>The due time that was started and is not completed.</summary>
@@ -60,7 +60,7 @@ internal sealed record JobState
     public byte[] Write() => JsonSerializer.SerializeToUtf8Bytes(this, JobJson.Default.JobState);
 
     /// <summary>
-    /// Whether the job's progress is far ahead of a clock reading. Either that clock is wrong, or the clocks that advanced the job were.
+    /// Whether the job's cursor is far ahead of a clock reading. Either that clock is wrong, or the clocks that advanced the cursor were wrong.
     /// </summary>
     public bool IsAheadOf(DateTimeOffset time) => Cursor - time > ClockTolerance;
 
@@ -85,7 +85,7 @@ internal sealed record JobState
     /// <summary>Moves the cursor back. The old position is kept, so that returning to it does not look like downtime.</summary>
     public JobState Rewind(DateTimeOffset time) => this with { Cursor = time, Completed = Including(new TimeRange(Cursor, Cursor)) };
 
-    // Returns the cursor, or the end of a later completed range that the time has reached.
+    // Returns the cursor or, if it is later, the end of the last completed range that starts at or before the given time.
     private DateTimeOffset Position(DateTimeOffset time) =>
         Completed.Where(range => range.From <= time).Select(static range => range.To).Append(Cursor).Max();
 

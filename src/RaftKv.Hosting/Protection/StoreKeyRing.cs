@@ -14,7 +14,7 @@ internal sealed class StoreKeyRing(IKeyValueStore store, string prefix, TimeProv
     // Data protection uses a key this long before its activation date.
     private static readonly TimeSpan ClockSkew = TimeSpan.FromMinutes(5);
 
-    // A key that is stored later than this after the read is assumed to be created explicitly by the application, and is always stored.
+    // A key that is stored more than this long after the last read is assumed to be created explicitly by the application, and is always stored.
     private static readonly TimeSpan CreationTimeMax = TimeSpan.FromMinutes(1);
 
     private Reading? _withoutKey;

@@ -9,7 +9,9 @@ namespace RaftKv.Hosting.Queues;
 /// <summary>Polls a queue's status for the meter <c>RaftKv.Queues</c>, and stores the queue's name for the console.</summary>
 internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string name, TimeProvider time, ILogger logger) : BackgroundService
 {
-    /// <summary>A queue's name is any key prefix, so the console can find a queue only by an empty key here.</summary>
+    /// <summary>
+    /// The prefix under which each queue has an empty key, so that the console can list queues. A queue's own keys may be under any prefix.
+    /// </summary>
     public const string NameRoot = "raftkv/queues/";
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);

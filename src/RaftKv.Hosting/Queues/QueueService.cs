@@ -5,7 +5,7 @@ using RaftKv.Hosting.Running;
 namespace RaftKv.Hosting.Queues;
 
 /// <summary>Runs a queue's worker while the application runs, and drains it at shutdown.</summary>
-/// <param name="run">The worker. Its first token stops the taking of items, and its second gives up the items in work.</param>
+/// <param name="run">The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
 internal sealed class QueueService(Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
 {

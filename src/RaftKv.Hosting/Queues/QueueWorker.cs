@@ -17,8 +17,8 @@ internal sealed class QueueWorker<T>(
     private readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
     private string? _problem;
 
-    /// <param name="stopping">Stops the taking of items. The task completes when the items in work are done.</param>
-    /// <param name="aborting">Releases the items in work, which cancels their handlers.</param>
+    /// <param name="stopping">Stops the taking of items. The task completes when the items in progress are done.</param>
+    /// <param name="aborting">Releases the items in progress, which cancels their handlers.</param>
     public Task RunAsync(CancellationToken stopping, CancellationToken aborting) =>
         Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(stopping, aborting)));
 

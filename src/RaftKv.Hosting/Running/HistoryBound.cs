@@ -11,7 +11,9 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
 {
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
-    /// <summary>Adds the service for a store. If several integrations add it, they write the same record.</summary>
+    /// <summary>
+    /// Adds the service for a store. It is safe for several integrations to call this, because each instance writes the same record.
+    /// </summary>
     public static void Add(IServiceCollection services, Func<IServiceProvider, string?> storeKey) =>
         services.AddSingleton<IHostedService>(provider => new HistoryBound(provider.GetKeyedService<KeyValueStore>(storeKey(provider))));
 

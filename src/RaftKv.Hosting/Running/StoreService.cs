@@ -66,7 +66,7 @@ internal sealed class StoreService(
         }
         catch (Exception failure) when (host.Value.BackgroundServiceExceptionBehavior == BackgroundServiceExceptionBehavior.StopHost)
         {
-            // The host would exit with code 0, and a process supervisor would then not restart it.
+            // Set a nonzero exit code, because a process supervisor would not restart a process that exits with 0.
             if (Environment.ExitCode == 0)
                 Environment.ExitCode = 1;
             if (lifetime is null)
@@ -92,8 +92,8 @@ internal sealed class StoreService(
         if (options.InMemory)
             HostingLog.InMemory(logger, options.Section);
         _opening = OpenAsync();
-        // Only ApplicationStopped comes after all services have stopped, because they may stop concurrently, even in StoppedAsync. The store's stop
-        // timeout bounds the wait.
+        // Close the store at ApplicationStopped, the only event after all services have stopped. Services may stop concurrently, even in
+        // StoppedAsync. The store's stop timeout bounds the wait.
         lifetime?.ApplicationStopped.Register(() => store.DisposeAsync().AsTask().GetAwaiter().GetResult());
     }
 

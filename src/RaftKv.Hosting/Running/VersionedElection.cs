@@ -86,7 +86,8 @@ internal sealed class VersionedElection(IKeyValueStore store, string name, ReadO
         }
     }
 
-    // The key of a contender is the election's name, a slash and its lease.
+    // Returns the contender's election if it is a versioned variant of this one, or null. A contender's key is the election's name, a slash and a
+    // lease ID.
     private string? ElectionOf(KeyValue contender) => contender.Lease != 0 && contender.KeyText.LastIndexOf('/') is > 0 and var slash
         && contender.KeyText[..slash] is var election && election != _stable && WithoutVersions(election) == _stable ? election : null;
 }

@@ -25,7 +25,7 @@ internal sealed class OptionsProbe(IServiceCollection registered, IServiceProvid
         using IServiceScope scope = services.CreateScope();
         foreach (Type source in _sources)
         {
-            // A type that Native AOT cannot instantiate fails with any settings, so the failure is never blamed on a setting.
+            // Native AOT may be unable to instantiate this type. That fails with any settings, so the failure is never attributed to a setting.
             Try(source, null, () =>
             {
                 Type type = typeof(IOptionsSnapshot<>).MakeGenericType(source.GenericTypeArguments);

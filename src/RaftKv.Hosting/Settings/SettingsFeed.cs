@@ -18,7 +18,8 @@ internal sealed class SettingsFeed(
 
     private readonly KeyRange _keys = KeyRange.Prefix(prefix);
 
-    // The invalid values that were already handled. Each is logged and its history is searched only once, not on every change of another key.
+    // The invalid values that were already handled. This keeps each from being logged and looked up in the history again whenever another key
+    // changes.
     private HashSet<(string Name, long Revision)> _told = [];
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -95,7 +96,7 @@ internal sealed class SettingsFeed(
         if (Untold(settings, refused) is { Count: > 0 } bad)
         {
             await FallBackAsync(new Dictionary<string, KeyValue>(pairs), bad, stoppingToken).ConfigureAwait(false);
-            // Try again, because a value may have been rejected only for lack of another value that the fallback has now supplied.
+            // Try again: a value may have been rejected only because it depends on a value that the fallback has now supplied.
             refused = filter.Show(ValuesOf(settings));
         }
         HashSet<(string, long)> told = [];
@@ -130,7 +131,7 @@ internal sealed class SettingsFeed(
                 if (older is not null && !_told.Contains((NameOf(older), older.ModRevision)))
                     (pairs[IdOf(pair.Key)], isAnyOlder) = (older, true);
             }
-            // As a last resort, remove keys that have no earlier version. This comes last, because another key's older value may make them valid.
+            // Remove keys that have no earlier version only as a last resort, because another key's older value may make them valid.
             if (!isAnyOlder)
             {
                 foreach (KeyValue first in bad.Where(static pair => pair.Version == 1))
@@ -168,7 +169,7 @@ internal sealed class SettingsFeed(
 
     private string NameOf(KeyValue pair) => pair.KeyText[prefix.Length..].Replace('/', ':');
 
-    // Keys that are not UTF-8 can differ and have the same text.
+    // Uses base64, because different keys that are not valid UTF-8 can decode to the same text.
     private static string IdOf(ReadOnlyMemory<byte> key) => Convert.ToBase64String(key.Span);
 
     private static Dictionary<string, string> ValuesOf(Dictionary<string, KeyValue> settings) =>

@@ -31,8 +31,8 @@ internal sealed class SettingsProgress(string? storeKey, string prefix)
             long lastPut = found.Items.Select(static pair => pair.ModRevision).DefaultIfEmpty().Max();
             _target = target = new Target(found.Revision, lastPut, found.Items.Count);
         }
-        // The watch may never reach the target revision, because it does not report writes to other keys. After the last put, only deletions can be
-        // missing, and the key count reveals those.
+        // The watch skips writes to other keys, so it may never reach the target revision. It is enough to have seen the last put and to have the
+        // same number of keys, which proves that no deletion is missing.
         if (_shown is { } shown && (shown.Revision >= target.Revision || (shown.Revision >= target.LastPut && shown.Keys == target.Keys)))
             _isDone = true;
         return _isDone;

@@ -54,7 +54,7 @@ internal sealed class DirectorySlot(string path, IStorageDirectory? folder, IDis
             held?.Dispose();
             folder?.Dispose();
 
-            // A directory that is unusable may hold data, so it is not skipped: the store reports why it cannot open it.
+            // Do not skip an unusable directory, because it may hold data. The store then reports why it cannot open the directory.
             return e is StorageLockedException ? null : new DirectorySlot(path, null, null);
         }
     }

@@ -61,7 +61,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
 
     private string Key(string name) => $"{options.Section}:{name}";
 
-    // Paths are checked as written. With the content root prepended, any text would look like a local path.
+    // Checks the paths as the user wrote them. With the content root prepended, any text would look like a local path.
     private IEnumerable<string> PathMistakes() => new[]
     {
         PathText.MistakeUnlessPresent(Key(nameof(options.DataDirectory)), options.Storage is null ? options.DataDirectory : null, contentRoot),

@@ -9,7 +9,7 @@ internal sealed class GatewayList(ProviderStore store, GatewayOptions options) :
 {
     private readonly MembershipKeys _keys = new(store, store.ClusterId);
 
-    // The revision of the roll call. It is 0 once the call was answered, because the store may later restart at a lower revision.
+    // The revision of the roll call. It is reset to 0 once a silo has responded, because the store may later restart at a lower revision.
     private long _calledAt;
 
     public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;

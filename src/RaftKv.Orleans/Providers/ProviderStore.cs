@@ -75,7 +75,7 @@ internal sealed partial class ProviderStore(IServiceProvider services, RaftKvPro
 
     public Task<KeyValue?> GetAsync(string key) => CallAsync(() => Store.GetAsync(key), $"read {key}");
 
-    /// <summary>Reads the store's current revision, by way of a key that the caller may read.</summary>
+    /// <summary>Gets the store's current revision by reading a key for which the caller has permission.</summary>
     public async Task<long> GetRevisionAsync(string key) =>
         (await CallAsync(() => Store.RangeAsync(KeyRange.Single(key)), $"read {key}").ConfigureAwait(false)).Revision;
 

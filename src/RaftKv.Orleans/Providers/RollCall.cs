@@ -30,7 +30,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
     public async Task EvictAbsentSilosAsync(SiloAddress self, CancellationToken cancellationToken)
     {
         long revision = await ReadRevisionAsync(cancellationToken).ConfigureAwait(false);
-        // Evicting the predecessors first lets silos with fixed addresses restart together without waiting for each other's old rows.
+        // First evict the rows from before a restore or this silo's restart. Silos that restart together then do not wait for each other's old rows.
         await EvictAsync(
             self, table => table.LiveRows.FirstOrDefault(row => row.PredatesRestore(revision) || self.IsSuccessorOf(row.Entry.SiloAddress)),
             "the store was restored or the silo has restarted", cancellationToken).ConfigureAwait(false);
@@ -72,7 +72,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
             }
             catch (Exception failure) when (failure is RaftKvException or CompactedException or ObjectDisposedException or OperationCanceledException)
             {
-                // Orleans' periodic heartbeat meets the same failure and logs it.
+                // Do not log the failure. Orleans' periodic heartbeat gets the same error and logs it.
                 if (!TransientFailures.IsPassing(_store, failure))
                     return;
             }

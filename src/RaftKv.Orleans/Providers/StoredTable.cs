@@ -39,7 +39,9 @@ internal sealed class StoredTable
     /// <param name="WrittenAt">The revision of the last change to the row or to its heartbeat.</param>
     public sealed record Row(MembershipEntry Entry, string ETag, long WrittenAt)
     {
-        /// <summary>Whether the store was restored after the silo last wrote. A restore skips more revisions than pass between heartbeats.</summary>
+        /// <summary>
+        /// Whether the store was restored after the silo last wrote. A restore raises the revision by far more than it grows between heartbeats.
+        /// </summary>
         public bool PredatesRestore(long storeRevision) => storeRevision - WrittenAt >= StoreRecovery.RevisionBump;
     }
 }

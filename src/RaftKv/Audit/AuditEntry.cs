@@ -1,7 +1,7 @@
 namespace RaftKv.Audit;
 
 /// <summary>An action for the audit trail: who requested it, from where, and what it is about.</summary>
-/// <param name="via">The way into the member: <c>console</c>, <c>tool</c> or <c>etcd</c>.</param>
+/// <param name="via">The interface that received the request: <c>console</c>, <c>tool</c> or <c>etcd</c>.</param>
 /// <param name="action">The name of the operation, the route or the method.</param>
 /// <param name="remote">The caller's address.</param>
 internal sealed class AuditEntry(string via, string action, string remote)
@@ -9,7 +9,7 @@ internal sealed class AuditEntry(string via, string action, string remote)
     /// <summary>The header with which <c>raftkv</c> marks its calls of the etcd API. Its value is <see cref="Account"/>, URI-escaped.</summary>
     public const string ToolHeader = "raftkv-operator";
 
-    /// <summary>The key of an HTTP request's item that holds the name of a user who has logged in outside ASP.NET Core's authentication.</summary>
+    /// <summary>The key in an HTTP request's items for the name of a user who has logged in outside ASP.NET Core's authentication.</summary>
     public static readonly object UserItem = new();
 
     /// <summary>The operating system account of this process, as <c>user@host</c>.</summary>
@@ -21,7 +21,7 @@ internal sealed class AuditEntry(string via, string action, string remote)
 
     public string Remote => remote;
 
-    /// <summary>The authenticated user or the subject of the caller's certificate. Null if the caller has proved no name.</summary>
+    /// <summary>The authenticated user or the subject of the caller's certificate. Null if the caller is unauthenticated.</summary>
     public string? User { get; init; }
 
     /// <summary>The operating system account that <c>raftkv</c> reports. The member cannot verify it.</summary>

@@ -8,7 +8,7 @@ namespace RaftKv.Audit;
 
 /// <summary>Describes what a request is about, as pairs such as <c>key="a" revision=7</c>.</summary>
 /// <remarks>
-/// It is built from the fields of any request, so a new action needs no code here. Numbers and switches are always included. Text is included only if
+/// It is built from the fields of any request, so a new action needs no code here. Numbers and Booleans are always included. Text is included only if
 /// its field is known to hold a name, so that a new field cannot leak a value or a password.
 /// </remarks>
 internal sealed class AuditTarget
@@ -27,7 +27,7 @@ internal sealed class AuditTarget
     /// <summary>Escapes text from a user, so that it cannot end its quotes or its line, or control a terminal.</summary>
     public static string Escape(string text) => Escape(Encoding.UTF8.GetBytes(text));
 
-    /// <summary>Adds a number, a switch or the name of a constant.</summary>
+    /// <summary>Adds a number, a Boolean or the name of a constant.</summary>
     public void AddLiteral(string path, string literal)
     {
         _isTruncated |= _pairs.Length > LengthMax;

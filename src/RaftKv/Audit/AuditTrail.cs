@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace RaftKv.Audit;
 
-/// <summary>Logs operators' actions in a category of their own. The console, the tool and the etcd API each call it from their one gate.</summary>
+/// <summary>Logs operators' actions in a category of their own. The console, the tool and the etcd API each call it from a single place.</summary>
 /// <param name="loggers">The application's loggers.</param>
 /// <param name="member">Returns the cluster's name and this member's name, as <c>cluster/member</c>.</param>
 internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> member)

@@ -102,7 +102,7 @@ public sealed class RangeReader : IDisposable
             Error = RaftKvError.Busy,
         });
 
-    // Skim reads no values, but it reports their lengths.
+    // Throws if a value was dropped from the history. This applies to Skim too, which reads no values but reports their lengths.
     private Storage.Mvcc.RangeResult RefuseDropped(Storage.Mvcc.RangeResult found)
     {
         if (!_options.KeysOnly)

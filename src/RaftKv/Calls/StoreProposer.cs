@@ -32,7 +32,9 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     // The total size of the large commands that are encoded and still await their results.
     private long _largeBytes;
 
-    /// <summary>Runs before each proposal, and may delay it. It is set after construction, because its owner needs this object.</summary>
+    /// <summary>
+    /// Runs before each proposal, and may delay it. It is set after construction, because the component that provides it depends on this proposer.
+    /// </summary>
     public Func<StoreCommand, CancellationToken, ValueTask>? BeforeProposal { get; set; }
 
     /// <summary>The maximum encoded size of a command.</summary>
@@ -260,7 +262,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? Unknown(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
 
-            // The session may have been created and evicted since. A retry that created it again would be applied a second time.
+            // Clear IsNew. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write twice.
             if (mayHaveRun && stamp.IsNew)
                 payload = CommandCodec.Write(Decode(payload), stamp = stamp with { IsNew = false });
             try

@@ -18,7 +18,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     // A page is cut short at this size, so that large values do not make it huge.
     private const long PageBytesMax = 1024 * 1024;
 
-    // A state transfer replaces the store, and the index must not outlive it.
+    // One index per store instance, so that the index is discarded when a state transfer replaces the store.
     private readonly ConditionalWeakTable<MvccStore, CreationIndex> _indexes = [];
 
     /// <summary>The index of the current store. Use it only inside <see cref="Read"/>.</summary>

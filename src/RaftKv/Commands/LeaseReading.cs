@@ -9,9 +9,14 @@ internal readonly record struct LeaseReading(long Id, long Grant, long Remaining
     /// <summary>The maximum size of a reading in a command.</summary>
     public const int BytesMax = 26;
 
-    /// <summary>The leader may renew the lease without a log entry, so the next leader must give it its full time to live.</summary>
+    /// <summary>
+    /// Marks a lease that has no logged deadline. The leader may renew it without a log entry, so the next leader must give it its full time to live.
+    /// </summary>
     public const long Held = ClockTime.MillisMax;
 
-    /// <summary>From format 6 on: the lease is removed if it has no keys when the reading is applied. Otherwise it is unchanged.</summary>
+    /// <summary>
+    /// Marks a lease that seems unused (format 6 and later). The lease is removed if it has no keys when the reading is applied. Otherwise it is
+    /// unchanged.
+    /// </summary>
     public const long Unused = Held + 1;
 }

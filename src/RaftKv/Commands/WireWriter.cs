@@ -61,7 +61,7 @@ internal sealed class WireWriter
         Length++;
     }
 
-    /// <summary>Raises the first byte to at least the given value.</summary>
+    /// <summary>Sets the first byte to the given value, unless it is already greater.</summary>
     public void RaiseFirst(byte value)
     {
         if (_buffer is not null)

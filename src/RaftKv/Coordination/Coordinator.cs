@@ -55,7 +55,7 @@ internal sealed class Coordinator
         return coordinator;
     }
 
-    // A member has one coordinator for itself, and one for each of its decorators.
+    // Lists the leases of all of a member's coordinators. There is one for the member itself, and one for each of its decorators.
     private static Func<int, long[]> HeldLeasesOf(KeyValueStore member) => countMax =>
         [.. All.Where(pair => pair.Value._member == member).SelectMany(pair => pair.Value._leases.ListHeld(countMax)).Take(countMax)];
 }

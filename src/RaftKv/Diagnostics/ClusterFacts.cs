@@ -35,6 +35,6 @@ internal sealed class ClusterFacts
 
     /// <summary>Returns the most recent backup status that any member reports, or null if no member has backups configured.</summary>
     public BackupFacts? FindBackup() => Answers.Select(static answer => answer.Backup).OfType<BackupFacts>()
-        // Only some members can notice that the leader's backups contradict their encryption keys, so a failure comes first.
+        // Prefer a status with a failure, because only some members can detect that the leader's backups do not match their encryption keys.
         .MinBy(static backup => (backup.IsOverdue, backup.Failure is null, backup.AgeSeconds ?? double.MaxValue));
 }

@@ -21,7 +21,7 @@ internal static class Diagnosis
         facts.FindLeader() is not null && facts.Members.All(member => facts.AnswerOf(member.Id) is not null) && !HasReducedTolerance(facts)
         && (earlier?.FindLeader() is not null || facts.Members.All(member => AvailabilityChecks.EntriesBehind(facts, facts, member.Id) == 0));
 
-    // The leader assesses its members once per tick, so it may not yet count one that has just caught up.
+    // The leader updates the fault tolerance once per tick, so the value may not yet include a member that has just caught up.
     private static bool HasReducedTolerance(ClusterFacts facts) =>
         facts.FindHealth()?.FailuresTolerated < (facts.Members.Count(static member => member.Votes) - 1) / 2;
 }

@@ -17,7 +17,7 @@ internal sealed record ObjectFacts
     /// <summary>The revision of the last snapshot; 0 if there is none.</summary>
     public long SnapshotRevision { get; set; }
 
-    /// <summary>Null if the snapshot is older than the replica.</summary>
+    /// <summary>The age of the last snapshot. Null if it was stored before this replica started.</summary>
     public double? SnapshotAgeSeconds { get; set; }
 
     /// <summary>The number of log entries after the snapshot.</summary>

@@ -5,16 +5,16 @@ namespace RaftKv.Diagnostics;
 /// <summary>Checks how the voters are spread across zones. It considers the members that responded and have a zone.</summary>
 internal static class ZoneChecks
 {
-    /// <summary>Warns if one zone holds a quorum although a learner could take one of its votes to a zone with fewer voters.</summary>
+    /// <summary>Warns if one zone holds a quorum, although promoting a learner in a zone with fewer voters would spread the voters better.</summary>
     public static IEnumerable<Finding> Run(ClusterFacts facts)
     {
         ILookup<string, ListedMember> voters = VotersByZone(facts);
-        // The zone of a voter that did not respond is unknown, so a move might make the placement worse.
+        // Advise nothing unless all voters responded. A missing voter's zone is unknown, so a change might make the placement worse.
         if (ZoneWithQuorum(facts, voters) is not { } crowded || facts.Members.Any(member => member.Votes && facts.AnswerOf(member.Id) is null))
             yield break;
         ListedMember? learner = facts.Members.Where(member => !member.Votes && ZoneOf(facts, member) is not null)
             .MinBy(member => voters[ZoneOf(facts, member)!].Count());
-        // With a difference of one, the move would only crowd the other zone.
+        // If the zones differ by only one voter, the change would just move the imbalance to the other zone.
         if (learner is null || crowded.Count() - voters[ZoneOf(facts, learner)!].Count() < 2)
             yield break;
         string[] names = [.. crowded.Select(static member => member.Name)];
@@ -28,7 +28,7 @@ internal static class ZoneChecks
                 : $"Run `raftkv member promote {learner.Name}`, and then `raftkv member demote {names[^1]}`.");
     }
 
-    /// <summary>Describes the placement for the report, also if the members allow no better one. Empty if no voter has a zone.</summary>
+    /// <summary>Describes the voters' zones for the report, even if no better placement is possible. Empty if no voter has a zone.</summary>
     public static IEnumerable<string> Summarize(ClusterFacts facts)
     {
         ILookup<string, ListedMember> voters = VotersByZone(facts);

@@ -21,12 +21,14 @@ internal sealed class BackupKey
         Id = BinaryPrimitives.ReadInt64LittleEndian(id) | 1;
     }
 
-    /// <summary>Identifies the key in files and messages without revealing it. It is never 0, which stands for "not encrypted".</summary>
+    /// <summary>Identifies the key in files and messages without revealing it. It is never 0, which means "not encrypted".</summary>
     public long Id { get; }
 
     public static string Describe(long id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
-    /// <summary>Creates the cipher of one file. Its key depends on the name and the salt, so renamed files and foreign parts are rejected.</summary>
+    /// <summary>
+    /// Creates the cipher of one file. Its key depends on the name and the salt, so renamed files and parts of other files are rejected.
+    /// </summary>
     public AesGcm CipherOf(string name, ReadOnlySpan<byte> salt)
     {
         Span<byte> key = stackalloc byte[KeyBytes];

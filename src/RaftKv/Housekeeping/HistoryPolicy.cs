@@ -13,7 +13,9 @@ namespace RaftKv.Housekeeping;
 /// </remarks>
 internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValueStoreOptions options, Func<bool> isConfiguredInitialMember)
 {
-    /// <summary>The only member was restored without history, so its configured ID does not mean that the cluster predates Peers.</summary>
+    /// <summary>
+    /// Marks a single member that was restored without history. Its configured ID then does not mean that the cluster predates Peers.
+    /// </summary>
     public const string RestoredRecord = "raftkv/restored";
 
     /// <summary>A store of this size may keep its history on purpose.</summary>
@@ -21,10 +23,10 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
 
     private const long DefaultBytesMax = 256 * 1024 * 1024;
 
-    // The cluster existed before it was given Peers, and keeps its history.
+    // Marks a cluster that existed before Peers was configured. Such a cluster keeps its history.
     private const string PredatesPeersRecord = "raftkv/older-than-peers";
 
-    // The store was small when it got a replicated object or an integration, whose writes accumulate history that the user did not ask for.
+    // Marks a store that was small when it got a replicated object or an integration. Their writes accumulate history that the user did not ask for.
     private const string ObjectsRecord = "raftkv/bound-for-objects";
 
     private readonly bool _usesPeers = options is { Peers: not null } or { PeerSource: not null };
@@ -46,8 +48,9 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
 
     private bool HasNoOption => options.HistoryBytesMax is null && !HasOtherBound;
 
-    // Earlier releases did not record that Peers bootstrapped a cluster. Once its initial members have left, only the IDs show it: Peers generates
-    // IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove only that a cluster predates Peers.
+    // Whether any member's ID was configured by hand. Earlier releases did not record that Peers bootstrapped a cluster, so after the initial members
+    // have left, the IDs are the only evidence. Peers generates IDs of twelve digits. An operator can choose such an ID too, so the IDs can prove
+    // only that a cluster predates Peers.
     private bool HasConfiguredId =>
         node.Status.Raft.Configuration.Members().Any(static member => member.Value is < 100_000_000_000 or > 999_999_999_999);
 
@@ -70,7 +73,7 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
     {
         if (_usesPeers)
             return IsBoundByPeers && HasConfiguredMember && IsRestored() == false ? new RecordChange { Name = PredatesPeersRecord } : null;
-        // The cluster runs without Peers. Make sure that it does not pass for a new one if it is given Peers later.
+        // The cluster runs without Peers. Record that if the IDs do not show it, so that adding Peers later does not make it look like a new cluster.
         if (!HasConfiguredId)
             return new RecordChange { Name = PredatesPeersRecord };
         return IsRestored() == true ? new RecordChange { Name = RestoredRecord, IsDeletion = true } : null;

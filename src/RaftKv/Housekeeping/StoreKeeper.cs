@@ -33,7 +33,7 @@ internal sealed class StoreKeeper : IDisposable
     private bool _isBusy;
     private TimeSpan _compactedAt;
 
-    // The current term, and the time since which this member has been the leader without finding diverged states.
+    // The current term, and the time since which this member has been the leader without finding that the members' states differ.
     private Term _term;
     private TimeSpan _soundSince;
 
@@ -102,7 +102,7 @@ internal sealed class StoreKeeper : IDisposable
     private ChangeAlarmCommand Raise(AlarmKind kind) =>
         new(new StoreAlarm { Kind = kind, Member = _node.Status.NodeId, EndsByItself = !_alarmsStay }, isOver: false);
 
-    // To clear Corrupt, a leader must have compared the whole store without finding a difference. It waits twice the time that this takes.
+    // Corrupt is cleared only after the leader has compared the whole store and found no difference. It waits twice as long as one comparison takes.
     private bool HasGone(AlarmKind kind, TimeSpan now)
     {
         if (kind == AlarmKind.NoSpace)
@@ -141,7 +141,7 @@ internal sealed class StoreKeeper : IDisposable
         }
         catch (RaftKvException)
         {
-            // The leader at the next pass determines again what is due.
+            // Ignore the failure. The next pass, on this or another leader, determines again what is due.
         }
         finally
         {

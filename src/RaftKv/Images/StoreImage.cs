@@ -38,7 +38,7 @@ public sealed class StoreImage : IDisposable
     public IReadOnlyList<ImageLease> ListLeases()
     {
         ClockTime clock = ClockRecord.Read(_view).Reading.Time;
-        // An overdue lease keeps a millisecond, because etcd reads a remaining time of zero as the full time to live.
+        // Report at least 1 ms for an overdue lease, because etcd reads a remaining time of zero as the full time to live.
         return LeaseRecord.ReadAll(_view).ConvertAll(lease => new ImageLease(
             lease.Id,
             TimeSpan.FromMilliseconds(lease.Record!.Value.TimeToLive),

@@ -20,7 +20,7 @@ internal sealed class ClockEstimate
     public void Observe(long index, ClockTime reached, ClockTime now)
     {
         ClockTime offset = reached - now;
-        // A newer reading wins even if it is behind the estimate, because its leader has set deadlines by it.
+        // A newer reading replaces the estimate even if it is behind, because the leader has based deadlines on that reading.
         if (index > _index)
             (_index, Offset) = (index, offset);
         else if (index == _index)

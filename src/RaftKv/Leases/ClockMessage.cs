@@ -63,7 +63,7 @@ internal abstract record ClockMessage(long Term)
         }
     }
 
-    /// <summary>A former leader reports the remaining times of held leases to the leader of the next term.</summary>
+    /// <summary>A former leader reports the remaining times of leases without a logged deadline to the leader of the next term.</summary>
     public sealed record Handover(long Term, List<LeaseReading> Readings) : ClockMessage(Term)
     {
         protected override void WriteFields(WireWriter writer) => CommandCodec.WriteReadings(writer, Readings);

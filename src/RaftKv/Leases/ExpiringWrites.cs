@@ -11,7 +11,7 @@ internal sealed class ExpiringWrites(RequestRules rules, StoreProposer proposer,
         where T : OperationResult
     {
         rules.Check(operation);
-        // The caller may reuse its memory once the call has returned, and may send the same transaction again.
+        // Copy the operation. The caller may reuse its buffers after the call returns, and may send the same transaction again.
         ReadOnlyMemory<byte> encoded = CommandCodec.Write(new OperationCommand(operation));
         rules.CheckSize(encoded.Length);
         Operation copy = ((OperationCommand)StoreProposer.Decode(encoded)).Operation;

@@ -13,13 +13,13 @@ internal sealed class LeaderLeases
     // How often the clock is logged while a deadline depends on it. A crash of all members loses at most this much running time.
     private const long TickMillis = 5000;
 
-    // The keys of these leases are deleted in one batch, which delays later commands.
+    // The most leases that one log entry expires. Their keys are deleted in one batch, which delays later commands.
     private const int ExpiriesMax = 1000;
 
-    // How long a new leader waits for the wall clocks of voters that do not respond.
+    // How many passes a new leader waits for the wall clocks of voters that do not respond.
     private const int PollPassesMax = 3;
 
-    // Less downtime than this is rounding and latency.
+    // A shorter downtime is ignored, because rounding and latency can cause it.
     private const long DowntimeMillisMin = 50;
 
     private readonly LeaseTime _time;
@@ -61,7 +61,7 @@ internal sealed class LeaderLeases
     /// <summary>Whether the keys that expired before this term are deleted, or deleting them has failed.</summary>
     public bool IsSwept { get; private set; }
 
-    /// <summary>Whether the other members need the clock, and this leader their wall clocks.</summary>
+    /// <summary>Whether this leader must poll the voters, to send them the cluster's clock and to sample their wall clocks.</summary>
     public bool Polls => _table is { HasClock: true, Count: > 0 };
 
     /// <summary>Whether no wall clock has been sampled since polling began.</summary>
@@ -69,7 +69,10 @@ internal sealed class LeaderLeases
 
     public ClockTime Clock => _time.Now() + _offset;
 
-    /// <summary>Whether there is something to log. The first entry waits for a quorum's wall clocks, because it replaces their readings.</summary>
+    /// <summary>
+    /// Whether there is something to log. A term's first entry waits until a quorum has reported its wall clocks, because the entry overwrites the
+    /// stored readings from which downtime is computed.
+    /// </summary>
     public bool HasWork => !_awaitsQuorum && _time.Now() is var now && (_unlogged.Count > 0 || _table.IsDue(now) || IsTickDue(now));
 
     public void Apply(IReadOnlyList<LeaseChange> changes, bool isInherited = false)
@@ -115,7 +118,8 @@ internal sealed class LeaderLeases
         if (more < DowntimeMillisMin)
             return;
         _downtime += more;
-        // Once this term has logged deadlines, moving the clock would shorten them too. The older deadlines are then logged again instead.
+        // Advance the clock by the downtime only if this term has logged no deadlines, because those would be shortened too. Otherwise shorten only
+        // the inherited deadlines, and log them again.
         if (!_hasLoggedClock)
             (_offset, _tickedAt) = (_offset + new ClockTime(0, more), _tickedAt - more);
         foreach (LeaseEntry entry in _table.Entries.Where(static entry => entry is { CountsDowntime: true, HasInheritedDeadline: true }))
@@ -156,7 +160,9 @@ internal sealed class LeaderLeases
         ? new LeaseAnswer(LeaseVerdict.Lives, entry.TimeToLive, Math.Max(0, entry.Deadline - _time.Now().For(id)))
         : new LeaseAnswer(LeaseVerdict.NotFound, 0, 0);
 
-    /// <summary>Logs the clock and the deadline of every held lease, because this member is about to stop.</summary>
+    /// <summary>
+    /// Schedules logging of the clock, and of a deadline for each lease that has none in the log, because this member is about to stop.
+    /// </summary>
     public void Stop()
     {
         if (_isStopping)
@@ -208,7 +214,7 @@ internal sealed class LeaderLeases
         {
             batch.Clock = new ClockReading(now + _offset, _wallClocks.At(now.Total));
             (_hasLoggedClock, _tickedAt, _wallClocksLogged) = (true, now.Total, _wallClocks.Count);
-            // Leases of expiring keys have deadlines, so the clock is logged regularly while there are any.
+            // Remove unused leases along with a clock reading. The clock is logged regularly as long as any lease of expiring keys exists.
             while (batch.Readings.Count + batch.Unused.Count < readingsMax && _unused.TakeIdle(now.Total) is { } idle)
                 batch.Unused.Add(new LeaseReading(idle.Id, idle.Grant, LeaseReading.Unused));
         }
@@ -223,7 +229,7 @@ internal sealed class LeaderLeases
     {
         ClockTime now = _time.Now();
         _isLogging = false;
-        // A store that cannot log must still serve reads.
+        // If the log write failed, stop delaying requests: a store that cannot write must still serve reads.
         IsSwept |= !isApplied;
         if (!isApplied)
             batch.Unused.ForEach(reading => _unused.Add(reading.Id));
@@ -240,7 +246,7 @@ internal sealed class LeaderLeases
         }
     }
 
-    // Downtime can only be subtracted from a deadline, so a lease of expiring keys is never held.
+    // Whether a lease may be renewed without a logged deadline. A lease of expiring keys may not, because downtime is subtracted from its deadline.
     private bool MayHold(LeaseEntry entry) => !_isStopping && !(entry.CountsDowntime && _table.HasClock);
 
     private bool IsTickDue(ClockTime now) =>
@@ -274,7 +280,7 @@ internal sealed class LeaderLeases
         batch.Readings.Add(new LeaseReading(entry.Id, entry.Grant, holds ? LeaseReading.Held : deadline - now));
         batch.Recorded.Add(entry, recorded);
         entry.MarkRecorded(now);
-        // Until the result is known, the log may have either value.
+        // Until the write is confirmed, the log may have the old or the new deadline, so assume the earlier one.
         _table.SetRecorded(entry, Math.Min(entry.Recorded, recorded));
     }
 }

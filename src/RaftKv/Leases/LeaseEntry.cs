@@ -13,10 +13,11 @@ internal sealed class LeaseEntry
     /// <summary>The value of <see cref="Recorded"/> for a held lease.</summary>
     public const long Held = long.MaxValue;
 
-    // Holders usually renew after a third of the time to live, which then needs no log entry.
+    // A held lease gets a logged deadline after this many tenths of its time to live without a renewal. Holders usually renew after a third, so their
+    // renewals need no log entry.
     private const int HeldTenths = 4;
 
-    // A crash of the leader can extend a held lease by this much. With an election, it stays below a minute.
+    // The most that a leader crash can extend a held lease. Even with the election, the extension stays below a minute.
     private const long HeldMillisMax = 45_000;
 
     private const long StepMillisMin = 1000;
@@ -35,7 +36,7 @@ internal sealed class LeaseEntry
         HasInheritedDeadline = record.Deadline is not null;
         _recordedRemaining = record.RemainingAt(clock);
         Deadline = now + _recordedRemaining;
-        // This leader's clock may be behind the next one's estimate, so no renewal may rely on an earlier leader's deadline.
+        // Force the first renewal through the log if the deadline is inherited, because this leader's clock may be behind the next leader's estimate.
         Recorded = HasInheritedDeadline || record.Remaining < TimeToLive ? long.MinValue : Held;
         IsStale = !HasInheritedDeadline && Recorded != Held;
     }
@@ -54,7 +55,7 @@ internal sealed class LeaseEntry
     /// <summary>The next leader keeps the lease at least until this time. A renewal beyond it must go through the log.</summary>
     public long Recorded { get; set; }
 
-    /// <summary>Whether the log needs the deadline as soon as possible.</summary>
+    /// <summary>Whether the deadline must be logged as soon as possible.</summary>
     public bool IsStale { get; set; }
 
     /// <summary>Whether the lease existed before this term, and has not been renewed in it.</summary>
@@ -63,13 +64,15 @@ internal sealed class LeaseEntry
     /// <summary>Whether the deadline still comes from a stored deadline of an earlier leader.</summary>
     public bool HasInheritedDeadline { get; private set; }
 
-    /// <summary>Whether its expiry has been proposed. Requests then wait for the result.</summary>
+    /// <summary>Whether the lease's expiry has been proposed. Requests then wait for the result.</summary>
     public bool IsExpiring { get; set; }
 
-    /// <summary>The due time of its current item in the table's priority queue, or null. Its other items there are outdated.</summary>
+    /// <summary>
+    /// The due time of the lease's current item in the table's priority queue, or null. The lease's other items there are outdated.
+    /// </summary>
     public long? QueuedAt { get; set; }
 
-    /// <summary>Whether the last renewal came so soon after the one before that the lease should be held.</summary>
+    /// <summary>Whether the last two renewals were so close together that the lease should be renewed without log entries.</summary>
     public bool IsRenewedOften { get; private set; }
 
     /// <summary>Added to the logged deadline of a lease of expiring keys, so that the next puts renew it without a log entry.</summary>

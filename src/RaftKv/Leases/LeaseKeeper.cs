@@ -36,7 +36,7 @@ internal sealed class LeaseKeeper
     private LeaseHandover? _handover;
     private TaskCompletionSource? _stopped;
 
-    // These wait for the leases to be loaded, or for an expiry.
+    // Requests that wait for the leases to be loaded, or for the result of an expiry.
     private List<LeaseCall> _waiting = [];
     private List<LeaseCall> _unconfirmed = [];
     private bool _isConfirming;
@@ -66,7 +66,7 @@ internal sealed class LeaseKeeper
     /// <summary>Accepts a request if this member is the leader.</summary>
     public bool TryTake(LeaseCall call)
     {
-        // A new term ends the calls that wait, so it must begin before this one is accepted.
+        // Start a new term before accepting the call, because starting a term ends all waiting calls.
         if (IsTermNew())
             Advance();
         lock (_lock)
@@ -107,7 +107,7 @@ internal sealed class LeaseKeeper
         }
     }
 
-    /// <summary>Notes that leases have lost a key. Before the leases are loaded this is not needed, because each is then checked once.</summary>
+    /// <summary>Notes that leases have lost a key. Does nothing before the leases are loaded, because loading checks each lease.</summary>
     public void Detached(IReadOnlyCollection<long> leases)
     {
         lock (_lock)
@@ -234,7 +234,7 @@ internal sealed class LeaseKeeper
         TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
         TaskScheduler.Default);
 
-    // Returns the requests that wait, which must be sent again to the next leader.
+    // Returns the waiting requests, which must be sent again to the next leader.
     private List<LeaseCall> EndTerm()
     {
         (List<LeaseCall> unlogged, LeaseEntry[] held) = _leases?.End() ?? ([], []);
@@ -266,7 +266,7 @@ internal sealed class LeaseKeeper
     {
         try
         {
-            // A leader confirms no read before it has committed an entry of its term.
+            // The barrier completes only after the leader has committed an entry of its term, so all earlier grants are then visible.
             await _reader.BarrierAsync(CancellationToken.None).InPlace();
             List<LeaseChange> stored = _reader.Read(LeaseRecord.ReadAll);
             lock (_lock)
@@ -301,7 +301,7 @@ internal sealed class LeaseKeeper
         }
     }
 
-    // A renewal counts from here, although it is acknowledged later.
+    // A renewal restarts the time to live now, although it is acknowledged only after a quorum has confirmed the leadership.
     private void Handle(LeaseCall call, LeaderLeases leases)
     {
         if (leases.MustWait(call.Id))
@@ -330,7 +330,7 @@ internal sealed class LeaseKeeper
         }
     }
 
-    // A read barrier also succeeds under another leader, so it counts only if this member still leads in the same term.
+    // A read barrier also succeeds under another leader, so it confirms the calls only if this member still leads in the same term.
     private void Answer(List<LeaseCall> calls, Term? term)
     {
         LeaseAnswer[] answers = new LeaseAnswer[calls.Count];

@@ -19,7 +19,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     private readonly Dictionary<NodeId, (long Number, RemoteLeaseCalls Calls)[]> _served = [];
     private readonly List<LocalLeaseCall> _unasked = [];
 
-    // Refused by a member that is not the leader. They wait for the next tick, because an immediate retry would spin until there is a leader.
+    // Requests that a non-leader has rejected. They wait for the next tick, because an immediate retry would spin until there is a leader.
     private List<LocalLeaseCall> _later = [];
     private long _lastNumber;
     private bool _followsLeader;
@@ -74,7 +74,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
             call.Fail(Failure(reason));
     }
 
-    // Sends the requests that wait to each new leader, until the member stops.
+    // Resends the pending requests to each new leader, until the member stops.
     private async Task FollowLeaderAsync()
     {
         try
@@ -139,7 +139,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     {
         lock (_lock)
             _unasked.Add(call);
-        // Not earlier, because waiting for a leader opens a store that is opened on demand.
+        // Start following the leader only at the first request, because waiting for a leader would open a store that opens on demand.
         if (!Interlocked.Exchange(ref _followsLeader, true))
             _ = FollowLeaderAsync();
         Send();
@@ -164,7 +164,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
         }
     }
 
-    // A member has few datagrams in flight, so an older request that still waits has been sent again since.
+    // Keeps only a sender's latest datagrams. It has few in flight, so it has already resent any older request that is still pending.
     private void Serve(NodeId from, long number, List<(long Id, bool KeepsAlive)> asked)
     {
         RemoteLeaseCalls calls = new(asked, answers => node.SendDatagram(from, LeaseMessage.Answer(number, answers)));

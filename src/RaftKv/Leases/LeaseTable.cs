@@ -3,7 +3,7 @@ using RaftKv.Machine;
 
 namespace RaftKv.Leases;
 
-/// <summary>A leader's leases, by ID and by the time at which each needs attention. Not thread-safe: the keeper's lock guards it.</summary>
+/// <summary>A leader's leases, by ID and by the time at which each must be logged or expired. Not thread-safe: the keeper's lock guards it.</summary>
 internal sealed class LeaseTable
 {
     private const int OutdatedPlacesMin = 1024;
@@ -15,7 +15,7 @@ internal sealed class LeaseTable
 
     public int Count => _leases.Count;
 
-    /// <summary>How many leases are not held, and so depend on the cluster's clock.</summary>
+    /// <summary>How many leases have a logged deadline, and so depend on the cluster's clock.</summary>
     public int WithDeadline { get; private set; }
 
     public IEnumerable<LeaseEntry> Entries => _leases.Values;

@@ -42,7 +42,7 @@ internal sealed class LeaseTime(TimeProvider time, TimeProvider? real, Func<bool
         if (step <= 0)
             return _now;
         bool wasPaused = !wasAdvanced && step > StepMillisMax;
-        // A process that is late for every pass still expires leases, at every other pass.
+        // Do not extend a wait that is running, so that a process that is late for every pass still expires leases at every second pass.
         if (wasPaused && _passesToWait == 0)
             _passesToWait = 2;
         return _now += new ClockTime(!hasLeader() ? 0 : wasPaused ? StepMillisMax : step, step);

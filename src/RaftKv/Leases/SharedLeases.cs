@@ -13,18 +13,18 @@ namespace RaftKv.Leases;
 /// <param name="draw">Generates random numbers for lease IDs. A simulation passes its own.</param>
 internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>? draw = null)
 {
-    // A key is late by at most three steps, which must leave room for other delays within 3 s plus 1% of its time to live.
+    // A key expires at most three steps late. That must leave room for other delays within the documented limit: 3 s plus 1% of its time to live.
     private const long StepMillisBase = 400;
     private const int PruneCountMin = 1024;
 
-    // The keys of a lease are deleted at one revision, and a server with users checks the permissions of all of them at each put.
+    // Limited, because a lease's keys are deleted at one revision, and a server with authentication checks permissions for all of them at each put.
     private const int KeysPerLeaseMax = 1024;
 
     private const int AttemptsMax = 3;
 
     private readonly Lock _lock = new();
 
-    // By the rounded time to live.
+    // The current shared lease for each rounded time to live.
     private readonly Dictionary<long, Shared> _current = [];
     private int _pruneCount = PruneCountMin;
 
@@ -71,7 +71,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
             }
             catch (RaftKvException denied) when (denied is { Error: RaftKvError.AccessDenied, Outcome: WriteOutcome.NotApplied })
             {
-                // A put needs the permissions of all keys of its lease, and the user may have lost one of them.
+                // Retry with new leases. A put needs permissions for all keys of its lease, and the user may have lost access to one of them.
                 if (!ForgetIfUsedByOthers(taken) || attempt == AttemptsMax)
                     throw;
             }
@@ -127,7 +127,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
             }
             catch (RaftKvException taken) when (taken.Error == RaftKvError.LeaseTaken && attempt < AttemptsMax)
             {
-                // Another ID is generated.
+                // The random ID is in use. Retry with a new one.
             }
         }
     }
@@ -160,7 +160,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         }
         catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.NotApplied)
         {
-            // That outcome is the lease's. The caller's write has not been sent.
+            // Report NotApplied. The failure's outcome describes the lease grant, and the caller's write has not been sent.
             string message = $"Nothing was written, because no lease was granted for the TimeToLive ({failed.Error}). Try again.";
             throw new RaftKvException(message, WriteOutcome.NotApplied, failed.LeaderHint, failed) { Error = failed.Error };
         }
@@ -186,7 +186,7 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
         }
         catch (RaftKvException)
         {
-            // The write's own outcome is what the caller must learn. Its keys still last their time from the start of the call.
+            // Ignore the failure, because the caller needs the write's outcome. The keys still last their time to live from the start of the call.
             return false;
         }
     }

@@ -26,7 +26,7 @@ internal sealed class StartupExpiry(OpeningNode node, StoreReader reader, LeaseR
         {
             Task attempt = Join(out bool isOwn);
             await Task.WhenAny(attempt).WaitAsync(cancellationToken).InPlace();
-            // An attempt that began before this call has used only a part of the call's timeout.
+            // Retry once after a failed attempt that another call started, because that attempt used only a part of this call's timeout.
             if (isOwn || !mayRetry)
                 await attempt.InPlace();
         }
@@ -72,7 +72,7 @@ internal sealed class StartupExpiry(OpeningNode node, StoreReader reader, LeaseR
             ended =>
             {
                 attempt.SetFromTask(ended);
-                // Observed here, because every caller may have been canceled.
+                // Mark the exception as observed, because every caller may have been canceled.
                 return attempt.Task.Exception;
             },
             default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
@@ -84,7 +84,7 @@ internal sealed class StartupExpiry(OpeningNode node, StoreReader reader, LeaseR
         await reader.BarrierAsync(CancellationToken.None).InPlace();
         try
         {
-            // The leader responds to this ID once the expired keys are deleted.
+            // The leader delays its response for the reserved ID ExpiryLeaseIds.First until the expired keys are deleted.
             if (HasExpiringKeys())
             {
                 await route.AskAsync(ExpiryLeaseIds.First, keepsAlive: false, CancellationToken.None).InPlace();

@@ -152,7 +152,8 @@ internal sealed class StoreLeases : ILeases, IDisposable
         }
     }
 
-    // A new leader loads the leases shortly after its election. It would miss time that a test skips before then.
+    // Waits until the leader tracks the lease. A new leader loads the leases shortly after its election, and would miss time that a test skips
+    // earlier.
     private async ValueTask UntilCountedAsync(long lease, CancellationToken cancellationToken)
     {
         try

@@ -6,7 +6,7 @@ namespace RaftKv.Leases;
 /// </summary>
 internal sealed class UnusedLeases(LeaseTable table)
 {
-    // Writers renew a lease after each write. One that still uses a removed lease must repeat its write, so recently renewed leases are kept.
+    // Only leases that were idle this long are removed. Writers renew a lease after each write, and must repeat a write whose lease was removed.
     private const long IdleMillisMin = 60_000;
 
     private readonly HashSet<long> _queued = [];

@@ -14,7 +14,7 @@ internal sealed class WallClocks(ClockReading last, long offset)
     // A slow response gives only a loose upper bound, so it does not replace an earlier sample.
     private const long RoundTripMillisMax = 2000;
 
-    // The most that each wall clock is ahead of the local total time, and when it was requested.
+    // For each member, an upper bound of how far its wall clock is ahead of the local total time, and when the sample was requested.
     private readonly SortedDictionary<NodeId, (long Ahead, long AskedAt)> _samples = [];
 
     // Each member's first response in the term. Later ones are ignored, because this leader has measured the time since then itself.
@@ -43,7 +43,7 @@ internal sealed class WallClocks(ClockReading last, long offset)
     public long Downtime(NodeId[] voters)
     {
         int quorum = (voters.Length / 2) + 1;
-        // A voter without a reading is compared with the latest one. Among the readings of a quorum, that one is not behind a correct clock.
+        // For a voter without a stored reading, use the highest stored one. Among a quorum's readings, the highest is not behind a correct clock.
         long? fallback = last.WallClocks.Count >= quorum ? last.WallClocks.Max(static clock => clock.Millis) : null;
         List<long> missed = [];
         foreach (NodeId voter in voters)

@@ -83,8 +83,8 @@ public sealed class ObjectOperations
             throw Refusal(missing);
         Transaction skip = Transaction.When(Compare.ModRevision(keys.Header).Equal(header?.StoredAt ?? 0))
             .Then(FailureRecord.Put(_hub.Host, keys, at.Revision, [at.Index]));
-        // Later commands may throw once this one is skipped, so lower the settled revision to have their outcomes decided again. Do not do so if the
-        // local replica has a fault: it would discard every later command that its build cannot apply.
+        // Lower the settled revision, so that the outcomes of later commands are decided again: they may throw once this one is skipped. Keep it if
+        // the local replica has a fault, because that replica would discard every later command that its build cannot apply.
         if (Find(name)?.Describe() is { Fault: null } && reader.ReadSettled() >= at.Revision && !reader.HasFailed(at))
         {
             skip = Transaction.When(skip.Compares).Then([

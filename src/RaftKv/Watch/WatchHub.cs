@@ -41,7 +41,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     /// <summary>The number of history reads, both shared and for single watches.</summary>
     public long Reads => Volatile.Read(ref _reads);
 
-    // A larger revision would be evicted from the window immediately, so it is not read for all watches.
+    // The largest revision that is read once for all watches. A larger one would be evicted from the window immediately.
     private long SharedRevisionBytesMax => Math.Max(memory.WatchCacheBytes, 4 * ReadBytesMax);
 
     /// <summary>Called when the store was replaced by one at the given revision. Discards the window, which describes the old store.</summary>
@@ -75,7 +75,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
 
     public void Join(Watcher watcher)
     {
-        // From now on, the watch can still read compacted revisions from the window.
+        // If the watch starts after the compacted revision, it may keep reading from the window even after a later compaction.
         watcher.HasBegun = watcher.Next > reader.CompactedRevision;
         lock (_lock)
         {

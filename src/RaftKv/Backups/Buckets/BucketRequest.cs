@@ -5,7 +5,7 @@ namespace RaftKv.Backups.Buckets;
 /// <summary>One request to a bucket. It times out only if no bytes move, so a slow link can take as long as it needs.</summary>
 internal sealed class BucketRequest : IDisposable
 {
-    /// <summary>This is the only timeout that applies during a restore, also to a target of the application.</summary>
+    /// <summary>During a restore, this is the only timeout. It also applies to a custom backup target.</summary>
     public static readonly TimeSpan IdleTimeMax = TimeSpan.FromSeconds(100);
 
     private readonly Lock _lock = new();

@@ -9,8 +9,8 @@ namespace RaftKv.Backups.Buckets;
 /// <param name="prefix">The folder in the bucket; may be empty.</param>
 internal abstract class BucketTarget(string bucket, string prefix) : IBackupTarget
 {
-    // S3 needs parts of at least 5 MiB and allows 10,000 of them. R2 also needs parts of equal size, so the size follows from the file's length. Only
-    // a file that is much longer than expected gets growing parts, which allows 500 GB.
+    // S3 needs parts of at least 5 MiB and allows 10,000 of them. R2 also needs parts of equal size, so the size is computed from the file's expected
+    // length. The parts grow only if a file is much longer than expected, which allows files of 500 GB.
     private const int PartBytesMin = 5 << 20;
     private const int PartBytesMax = 1 << 30;
     private const int PartsExpectedMax = 5000;

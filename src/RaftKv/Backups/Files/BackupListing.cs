@@ -42,13 +42,13 @@ internal sealed class BackupListing
         Closure(history.Id, id => Histories.Select(static other => other.Id).Where(other => other >> 32 == id >> 32 || (uint)other == (uint)id))
             .Max(id => Of(id).Head.Revision);
 
-    /// <summary>Returns the succession files that a new history must still write in order to replace its origin.</summary>
+    /// <summary>Returns the replacement markers that a new history must still write in order to replace its origin.</summary>
     public IEnumerable<HistoryReplacement> Claims(ulong successor, ulong origin, long sharedRevision)
     {
         HashSet<ulong> related = Closure(origin, id => _successions.Where(claim => claim.History == id || claim.Predecessor == id)
             .SelectMany(static claim => (ulong[])[claim.History, claim.Predecessor]).Where(other => other != successor));
         BackupHistory[] line = [.. Histories.Where(history => related.Contains(history.Id))];
-        // Restoring from an earlier history also replaces the later ones, unless several of them may still be in use.
+        // A restore from an earlier history also replaces the later related histories, unless more than one history may still be in use.
         bool isOneLine = line.Count(history => !IsReplaced(history)) <= 1;
         return line.Where(history => (isOneLine || history.Id == origin) && !Before(successor).Contains(history.Id))
             .Select(history => new HistoryReplacement(successor, history.Id, history.Head.Id, sharedRevision));

@@ -95,7 +95,8 @@ internal sealed class BackupReader
     /// <summary>Describes the target for messages.</summary>
     public override string ToString() => _target.ToString() ?? "the target";
 
-    // A simulation has only one thread, so it cannot abandon a call. A folder's calls cannot be cancelled, and a retry would block in the same way.
+    // Returns null, for no timeout, in two cases. A simulation has only one thread, so it cannot abandon a call. A folder's calls cannot be canceled,
+    // and a retry would block in the same way.
     private static TimeProvider? TimeoutClockOf(IBackupTarget target, TimeProvider time) =>
         Scheduler.Of(time) is ThreadScheduler && target is not FolderTarget ? TimeProvider.System : null;
 
@@ -111,7 +112,8 @@ internal sealed class BackupReader
             yield return piece;
     }
 
-    // Plain files stay readable, so that a chain can become encrypted. Anyone who can write to the target could forge one, so report the first.
+    // Accepts unencrypted files, so that encryption can be enabled for existing backups. Warns about the first such file, because anyone who can
+    // write to the target could forge one.
     private void NoteKey(BackupName name, long keyId)
     {
         if (keyId == 0 && Keys.Current is not null && !_hasReadPlainFile)

@@ -24,7 +24,9 @@ internal sealed class Download(IBackupTarget target, string name, TargetRetry re
     private bool _isClaimed;
     private bool _hasEnded;
 
-    /// <summary>Reads the beginning of the file, unless <see cref="Pieces"/> has begun. A failure is thrown by that method.</summary>
+    /// <summary>
+    /// Reads the beginning of the file, unless <see cref="Pieces"/> has begun. A failure is kept, and thrown by <see cref="Pieces"/>.
+    /// </summary>
     public void ReadAhead()
     {
         lock (_lock)
@@ -88,7 +90,7 @@ internal sealed class Download(IBackupTarget target, string name, TargetRetry re
         }
         catch
         {
-            // An abandoned read may still write to the old buffer.
+            // Replace the buffer, because an abandoned read may still write to it.
             _buffer = [.. buffer];
             Dispose();
             throw;

@@ -71,7 +71,7 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
                 file.BeginWriteBack(flushed, file.Length - flushed);
             else
                 file.Flush();
-            // The previous range has reached the disk now. Evicting it leaves the cache to the store, and makes the verification read the disk.
+            // Evict the previous range, which is on disk by now. That frees the page cache for the store, and makes verification read from the disk.
             file.Evict(evicted, flushed - evicted);
             (evicted, flushed) = (flushed, file.Length);
         }

@@ -13,7 +13,7 @@ internal sealed record HistoryReplacement(ulong History, ulong Predecessor, long
 {
     private static readonly CultureInfo Plain = CultureInfo.InvariantCulture;
 
-    /// <summary>Returns null if the name is not that of a succession file.</summary>
+    /// <summary>Returns null if the name is not that of a replacement marker.</summary>
     public static HistoryReplacement? Parse(string name) => name.Split('-', '.') is [var own, var other, var file, var revision, "follows"]
         && ulong.TryParse(own, NumberStyles.AllowHexSpecifier, Plain, out ulong history)
         && ulong.TryParse(other, NumberStyles.AllowHexSpecifier, Plain, out ulong predecessor)

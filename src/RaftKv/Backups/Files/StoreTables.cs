@@ -80,7 +80,8 @@ internal static class StoreTables
             yield return page;
     }
 
-    // A changed table is saved again, so the time advances in steps of at most 1% of the time to live. Powers of two make many leases step together.
+    // Rounds the clock to steps of at most 1% of the time to live, because every change makes the next backup save the lease table again. The steps
+    // are powers of two, so that many leases change at the same moment.
     private static long RoundedRemaining(in LeaseRecord lease, long clock)
     {
         long step = 1L << BitOperations.Log2((ulong)Math.Clamp(lease.TimeToLive / 100, StepMillisMin, StepMillisMax));

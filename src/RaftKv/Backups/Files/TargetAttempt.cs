@@ -82,7 +82,7 @@ internal sealed class TargetAttempt : IDisposable
         _deadline.Dispose();
     }
 
-    // The timeout runs only during a call, because a file that was read ahead may wait long for its turn.
+    // The timeout runs only during a call, because a prefetched file may be idle for a long time before the restore reads it.
     private void SetWaiting(bool isWaiting)
     {
         lock (_lock)

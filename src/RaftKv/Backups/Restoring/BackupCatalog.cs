@@ -35,7 +35,7 @@ internal sealed class BackupCatalog(BackupReader place)
                 {
                     Earlier = line[(at + 1)..], Warning = warning,
                 })];
-            // The cluster never reported a write of an unfinished history as saved, so the history before it has the last good backup.
+            // Skip an unfinished history. The cluster never reported its writes as saved, so the previous history has the last good backup.
             if (plans.Length > 0 && history.IsUnfinished && history != line[^1] && options is { Revision: 0, History: null or "" })
             {
                 warning ??= $"The newer history {BackupName.Describe(history.Id)} was skipped, because it has no complete full backup. "

@@ -41,7 +41,7 @@ internal sealed class BootstrapRestore(
     {
         if (IsPending(out _))
             return _threads.Run(RunAsync);
-        // Do not warn in a restored cluster, which may keep the setting. Its revision is at least RevisionBump.
+        // Do not warn in a cluster that was restored, where the setting may stay in place. Such a cluster's revision is at least RevisionBump.
         if (options.Restore is not null && machine.Signal.Revision is < StoreRecovery.RevisionBump and var revision)
             BackupLog.RestoreIgnored(StoreLog.Of(options), node.Status.NodeId, revision);
         return Task.CompletedTask;
@@ -212,7 +212,7 @@ internal sealed class BootstrapRestore(
         }
         catch (RaftKvException)
         {
-            // The load progress in the store shows whether the piece was applied. If the failure persists, the retry reports it.
+            // Ignore the failure: the stored load progress shows whether the piece was applied. If the failure persists, the retry reports it.
         }
     }
 

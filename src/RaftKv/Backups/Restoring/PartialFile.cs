@@ -42,7 +42,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
                     StoreTables.PutLease(batch, entry.Lease, UnknownLeaseMilliseconds);
                 break;
             case BackupEntryKind.Leases when !_hasJournal && revision > known:
-                // Only a journal tells which leases were renewed before the target revision.
+                // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.
                 StoreTables.RenewLeases(batch);
                 break;
             case BackupEntryKind.Lease when !_hasJournal && _unknownLeases.Contains(entry.Lease):
@@ -75,7 +75,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
         {
             if (key.AsSpan().StartsWith(KeyRange.Bytes(ObjectKeys.Root)))
                 throw Unknown($"'{Encoding.UTF8.GetString(key)}' was written by a member without the setting Backup, and its value is lost");
-            // The value is lost. For a cache, a missing entry is correct, but an empty value would be wrong.
+            // The value is lost, so delete the key. For a cache, a missing entry is correct, but an empty value would be wrong.
             batch.DeleteRange(key);
         }
     }
@@ -89,7 +89,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
 
     private void Compare(MvccWriteTransaction batch, in BackupEntry record)
     {
-        // A transient-value rule that was added after the target revision has also dropped earlier values.
+        // Collect all transient-value rules, because even a rule that was added after the target revision has dropped earlier values.
         if (TransientRecords.Parse(record.Key.Span, record.Value) is { } rule)
             _rules.Add(rule);
         if (!IsOfApplication(record.Key.Span))

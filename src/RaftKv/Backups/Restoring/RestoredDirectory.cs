@@ -25,7 +25,7 @@ internal static class RestoredDirectory
         {
             ClusterRecovery.Found(options.ForNode(), directory =>
             {
-                // Found has already checked that the directory holds no data, so a failure from here on may clean it up.
+                // ClusterRecovery.Found has checked that the directory holds no data, so it is safe to clean it up after a failure from here on.
                 hasFailed = true;
                 using MvccStore store = restore(directory);
                 (revision, hasFailed) = (store.Revision, false);
@@ -70,7 +70,8 @@ internal static class RestoredDirectory
         }
     }
 
-    // Deletes only what a restore creates. The bootstrap marker goes after the data, because it stops a member from starting in a partial directory.
+    // Deletes only what a restore creates. The bootstrap marker is deleted after the data, because it stops a member from starting in a partial
+    // directory.
     private static void Remove(DirectoryInfo root, List<DirectoryInfo> absent, Exception failure)
     {
         try

@@ -6,19 +6,19 @@ namespace RaftKv.Backups;
 internal static class EncryptionCheck
 {
     /// <summary>
-    /// Returns the state with the leader's own key. A leader that lacks the cluster's key must not save: it would write plain files or use a mistyped
-    /// key, and then prune the files that the operator can still read.
+    /// Returns the backup state with the ID of this leader's key. A leader that lacks the cluster's key must not save: it would write plain files or
+    /// use a mistyped key, and then prune the files that the operator can still read.
     /// </summary>
     /// <exception cref="IOException">This member lacks the key.</exception>
     public static async Task<BackupState> AdoptAsync(BackupState state, BackupKeys keys, BackupJob job)
     {
-        // An empty target may get a new key, so that backups can resume after a key was lost.
+        // Allow a new key if the target has no backups, so that backups can resume after a key was lost.
         if (!keys.CanRead(state.KeyId) && (keys.IsEmpty || (await job.List()).Any(static name => BackupName.Parse(name) is not null)))
             throw new IOException($"{Missing(state, keys)} Nothing is saved or deleted until the leader has that key as its key or previous key.");
         return state.KeyId == keys.CurrentId ? state : state with { KeyId = keys.CurrentId, HasMixedKeys = state.Last is not null };
     }
 
-    /// <summary>Describes how the leader's backups contradict a follower's keys, or returns null.</summary>
+    /// <summary>Describes how the leader's backup encryption key conflicts with a follower's keys, or returns null.</summary>
     public static string? FindMismatch(BackupState state, BackupKeys keys) =>
         !keys.CanRead(state.KeyId) ? $"{Missing(state, keys)} This member will save no backups if it becomes the leader."
         : state is { KeyId: 0, Last: not null } && keys.Current is not null

@@ -4,8 +4,8 @@ using RaftKv.Raft;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Lets a follower report that the leader's backups contradict its own keys. A leader without the key, or of an earlier release, cannot know that it
-/// should encrypt.
+/// Lets a follower report that the leader's backups do not match the follower's encryption keys. A leader without the key, or of an earlier release,
+/// cannot know that it should encrypt.
 /// </summary>
 internal sealed class EncryptionWatch : IDisposable
 {
@@ -23,7 +23,7 @@ internal sealed class EncryptionWatch : IDisposable
         if (settings.Keys.Current is null)
             return;
         TimeSpan period = settings.Interval > PeriodMin ? settings.Interval : PeriodMin;
-        // Reading the state may block on the disk, which a timer's callback must not.
+        // Run the check on another thread, because reading the state may block on the disk, and a timer callback must not block.
         _timer = node.Time.CreateTimer(_ => _check = _check.IsCompleted ? threads.Run(() => Log(readState())) : _check, null, period, period);
     }
 

@@ -1,8 +1,8 @@
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Checks that the files that the newest state needs are readable and not truncated, a few at a time, concurrently with the backup rounds. Each file
-/// was verified when it was written, so only its end is read. A stream that cannot seek is read completely, within a byte budget.
+/// Checks that the files needed to restore the newest state are readable and not truncated. It checks a few at a time, concurrently with backups.
+/// Each file was verified when it was written, so only its end is read. A stream that cannot seek is read completely, within a byte budget.
 /// </summary>
 internal sealed class FileCheck(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time)
 {

@@ -3,15 +3,15 @@ using RaftKv.Raft;
 namespace RaftKv.Backups;
 
 /// <summary>
-/// Deletes the files that <see cref="Retention"/> no longer needs, concurrently with the backup rounds. It continues after a refusal, because a
-/// bucket's lock protects the newest of those files longest. A refusal never fails a backup.
+/// Deletes the files that <see cref="Retention"/> no longer needs, concurrently with the backup rounds. If the target refuses a deletion, the pruner
+/// continues with the older files, because a bucket's retention lock expires for those first. A refused deletion never fails a backup.
 /// </summary>
 internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, TimeProvider time, NodeId self)
 {
     private volatile BackupJob? _job;
     private volatile string? _failure;
 
-    // An earlier leader may have stopped in the middle of a pass.
+    // Start with a pass, because an earlier leader may have stopped in the middle of one.
     private bool _isRequested = true;
     private (long Since, TimeSpan Time) _backoff;
 
@@ -45,7 +45,7 @@ internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, Ti
         _job = job;
     }
 
-    /// <summary>Records the failure of a deletion, if any. Only the first of an outage is logged.</summary>
+    /// <summary>Records the failure of a deletion, if any. Of consecutive failures, only the first is logged.</summary>
     public void Report(string? failure)
     {
         if (failure is not null && Interlocked.Exchange(ref _failure, failure) is null)
@@ -62,7 +62,7 @@ internal sealed class Pruner(BackupSettings settings, Func<BackupJob> newJob, Ti
             hasFailed |= failure is not null;
             job.Step();
         }
-        // A lock can last for months, and each pass tries every locked file. So the pauses double, up to the interval of full backups.
+        // Double the pause, up to the interval of full backups. A retention lock can last for months, and each pass tries every locked file.
         TimeSpan pause = 2 * (_backoff.Time + job.Elapsed + settings.Interval);
         _backoff = hasFailed ? (time.GetTimestamp(), pause < settings.FullInterval ? pause : settings.FullInterval) : default;
         if (!hasFailed)

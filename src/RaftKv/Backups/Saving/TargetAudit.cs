@@ -21,7 +21,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
     /// <summary>Whether a restore would choose a file other than the recorded last one. If so, a new file is needed even without changes.</summary>
     public bool IsOvertaken => History.Changes.Count > 0 && (History.Head != state.Last || _listing.IsReplaced(History));
 
-    /// <summary>The succession files that must still be written if this history replaces another.</summary>
+    /// <summary>The replacement markers that must still be written if this history replaces another.</summary>
     public IEnumerable<HistoryReplacement> Claims => state.Origin == 0 ? [] : _listing.Claims(state.History, state.Origin, state.SharedRevision);
 
     /// <summary>
@@ -35,7 +35,7 @@ internal sealed class TargetAudit(BackupJob job, StoreReader reader, IReadOnlyLi
         (BackupName head, long revision) = (History.Head, reader.Use(static store => store.Revision));
         if (head.Revision > revision)
             return true;
-        // At equal revisions, branches differ only in leases and records. A restore would choose the longer branch, which is not this cluster's.
+        // Two branches at one revision differ only in leases and records. That is a divergence too: a restore would choose the other, longer branch.
         if (head.Revision == revision && IsChainWhole && head.Parent != state.Last!.Id && (head.Parent == 0 || head.Parent != state.Last.Parent))
             return true;
         ChangeSource own = new(job);

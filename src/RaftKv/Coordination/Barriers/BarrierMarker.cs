@@ -33,13 +33,14 @@ internal sealed class BarrierMarker(string name, KeyValue? primary, KeyValue? fa
         await store.TryCommitAsync(advance, cancellationToken).InPlace();
     }
 
-    // Returns 0 for a value that cannot be a marker. A record that could be one is lower than its own revision, so it releases no later participant.
+    // Returns 0 for a value that cannot be a marker. Application data that looks like a marker is harmless: the number is below the pair's own mod
+    // revision, so it releases no participant that arrived later.
     private static long Parse(KeyValue? pair) => pair is { Lease: 0 }
         && long.TryParse(pair.Value.Span, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) && revision < pair.ModRevision
             ? revision
             : 0;
 
-    // A number is a marker only if the history shows that a participant arrived at that revision.
+    // The application may have stored a number under this key. Treat it as a marker only if a participant arrived at that revision.
     private async ValueTask<bool> IsMarkerAsync(IKeyValueStore store, WaitQueue line, CancellationToken cancellationToken)
     {
         long revision = Parse(primary);

@@ -42,7 +42,7 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
             catch (Exception failed)
             {
                 InlineCompletion.Complete(store, () => next.SetException(failed));
-                // The participants may all have left, so that nobody else observes the exception.
+                // Mark the exception as observed, because all participants may have left.
                 _ = next.Task.Exception;
             }
         }
@@ -65,10 +65,10 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
         TransactionResult seen = await store.TransactAsync(read, closed).InPlace();
         (KeyValue? primary, KeyValue? fallback) = (Single(seen.Results[0]), Single(seen.Results[1]));
         BarrierMarker marker = new(name, primary, fallback);
-        // Only the last arrivals list the participants. The count is an upper bound, because it includes other keys under the name.
+        // List the participants only if enough may have arrived. The count is an upper bound, because it includes other keys under the name.
         if (((RangeResult)seen.Results[2]).Count - (fallback is null ? 0 : 1) >= participants && await TryOpenAsync(marker).InPlace())
             return new State(marker.Passed, Changed: null);
-        // A watch from an earlier check also reports every change after this one.
+        // Reuse a pending watch from an earlier check, because it also reports every change after this check.
         if (_changed is null or { IsValueCreated: true, Value.IsCompleted: true })
             _changed = new Lazy<Task>(() => ChangeWait.NextOfAnyAsync(store, marker.Keys, seen.Revision, closed).AsTask());
         return new State(marker.Passed, _changed);

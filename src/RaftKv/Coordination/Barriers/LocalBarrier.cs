@@ -66,7 +66,7 @@ internal sealed class LocalBarrier
         using Admission.Ticket ticket = _admission.Enqueue(_name + "/", isExclusive: false);
         await ticket.WaitAsync(_endless, cancellationToken).InPlace();
         (BarrierLease lease, int index) = Join(timeToLive);
-        // Only a revocation settles a canceled write, and that would remove the other users of a shared lease too.
+        // Do not cancel a write with a shared lease. Undoing it would require revoking the lease, which would remove the other participants too.
         CancellationToken cancel = lease.IsShared ? CancellationToken.None : cancellationToken;
         Arrival? arrival = null;
         try
@@ -122,7 +122,7 @@ internal sealed class LocalBarrier
         }
     }
 
-    // Departures have their own queue, so that a participant that gives up does not stay counted while a burst arrives.
+    // Departures use a separate admission queue, so that a participant that gives up is removed promptly even during a burst of arrivals.
     private async ValueTask LeaveAsync(Arrival arrival)
     {
         using Admission.Ticket ticket = _admission.Enqueue(_name + "//", isExclusive: false);

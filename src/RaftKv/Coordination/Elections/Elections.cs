@@ -58,7 +58,8 @@ public sealed class Elections
     public IAsyncEnumerable<ElectedLeader> ObserveAsync(string name, CancellationToken cancellationToken = default) =>
         ObserveAsync(Line(name), cancellationToken);
 
-    // The caller's code may follow an await in an iterator, and must not run on the library's threads. Both iterators thus resume on the thread pool.
+    // This iterator and the leadership iterator resume on the thread pool, because the caller's code follows and must not run on the library's
+    // threads.
     private async IAsyncEnumerable<ElectedLeader> ObserveAsync(
         WaitQueue line, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -98,7 +99,7 @@ public sealed class Elections
             Leadership turn = new(place);
             try
             {
-                // A stop only notifies the loop body, which keeps the leadership until it returns.
+                // Stopping only notifies the loop body. The instance stays the leader until the body returns.
                 using CancellationTokenRegistration told = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), place.Lease);
                 yield return turn;
             }

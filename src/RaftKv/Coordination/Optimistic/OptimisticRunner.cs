@@ -25,7 +25,7 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 long start = time.GetTimestamp();
-                // A value that is overwritten and dropped faster than the function runs can only be read at the start of the snapshot.
+                // Prefetch the reads that failed before. A value that is dropped while the function runs is readable only as the snapshot begins.
                 await attempt.PrefetchAsync(missed).ConfigureAwait(false);
                 (bool hasReturned, T result) = await TryAsync(function, attempt).ConfigureAwait(false);
                 missed = [.. missed.Concat(attempt.Missed).TakeLast(PrefetchedMax)];
@@ -43,8 +43,8 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
                     throw TooMany(keys);
                 if (turn is null)
                     turn = await _queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
-                // An immediate retry with the values from the conflict beats a process that must read first. A pause lets that process finish.
-                // Alternating between the two avoids both starvation and constant conflicts.
+                // Pause after every second conflict. An immediate retry always beats a process that must read first, and a pause lets that process
+                // finish. Alternating avoids both starvation and constant conflicts.
                 if (conflicts % 2 == 1 && next is not null)
                 {
                     await Task.Delay(Pause(time.GetElapsedTime(start), conflicts), time, cancellationToken).ConfigureAwait(false);

@@ -24,7 +24,8 @@ public sealed class OptimisticTransaction
     // The values that the previous attempt's failed commit returned. They are from this attempt's revision.
     private readonly Dictionary<string, KeyValue?> _known = [];
 
-    // The results of the reads that were made before the function ran. They take part in the commit only if the function repeats them.
+    // The results of the reads that were made before the function ran. They become conditions of the commit only if the function makes the same
+    // reads.
     private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetched = [];
     private readonly List<(KeyRange Keys, bool KeysOnly)> _missed = [];
     private Task<long>? _revision;
@@ -55,7 +56,7 @@ public sealed class OptimisticTransaction
     public async ValueTask<T?> GetAsync<T>(string key, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
-        // Not in place: converters are the caller's code.
+        // Resume on the thread pool instead of using InPlace, because JSON converters are the caller's code.
         return await ReadAsync(key).ConfigureAwait(false) is { } pair ? JsonValues.Read(pair, type) : default;
     }
 
@@ -153,7 +154,7 @@ public sealed class OptimisticTransaction
         }
         catch (FutureRevisionException)
         {
-            // A key was deleted from a range: see RangeReads.
+            // This error signals a conflict: a key was deleted from a range that was read. See RangeReads.
             return new OptimisticTransaction(_store, _cancellationToken);
         }
         catch (InvalidRequestException many) when (many.Error == RequestError.TooManyOperations && _ranges.KeyCount > 0)
@@ -219,7 +220,7 @@ public sealed class OptimisticTransaction
 
     private async ValueTask<RangeResult> ReadAtAsync(KeyRange keys, bool keysOnly, Task<long> revision)
     {
-        // A client's next request may reach a member that has not applied the revision yet.
+        // Only an embedded store can read locally. A client's next request may reach a member that has not applied the revision yet.
         RangeOptions then = new() { Revision = await revision.InPlace(), Serializable = StoreEnvironment.IsEmbedded(_store), KeysOnly = keysOnly };
         try
         {

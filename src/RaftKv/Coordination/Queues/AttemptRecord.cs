@@ -2,12 +2,12 @@ using System.Globalization;
 
 namespace RaftKv.Coordination;
 
-/// <summary>How often an item was delivered, and the reason with which the last consumer gave it back, if it gave one.</summary>
+/// <summary>How often an item was delivered, and the reason for which the last consumer abandoned it, if any.</summary>
 internal readonly record struct AttemptRecord(int Count, string? Reason)
 {
     private const int ReasonLengthMax = 500;
 
-    /// <summary>A missing record means that the item was never delivered. So does a damaged one, which must not block the queue.</summary>
+    /// <summary>Treats a missing record as never delivered. A damaged record is treated the same way, so that it does not block the queue.</summary>
     public static AttemptRecord Read(KeyValue? pair) =>
         pair?.ValueText.Split('\n', 2) is { } lines && int.TryParse(lines[0], NumberStyles.None, CultureInfo.InvariantCulture, out int count)
             ? new AttemptRecord(count, lines.ElementAtOrDefault(1))

@@ -12,7 +12,7 @@ internal static partial class ItemId
     private const int RevisionLength = 19;
     private const int PositionLength = RevisionLength + 1 + 16;
 
-    // A wrong clock must not produce an ID that is not valid.
+    // The time is clamped to 14 digits, so that a wrong clock cannot produce an invalid ID.
     private const long MillisMax = 99_999_999_999_999;
 
     /// <summary>Whether a queue wrote this ID. Keys with any other ending belong to the application.</summary>

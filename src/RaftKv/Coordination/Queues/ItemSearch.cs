@@ -14,10 +14,10 @@ internal sealed class ItemSearch(IKeyValueStore store)
 
     private static readonly RangeOptions FirstKeys = new() { KeysOnly = true, Limit = PageSize };
 
-    // A step of the bisection mostly needs the counts.
+    // Bisection steps read fewer keys, because they mainly need the counts.
     private static readonly RangeOptions FewKeys = new() { KeysOnly = true, Limit = PageSize / 4 };
 
-    // Any split point gives the same result. Only queues with a page of claims have one.
+    // Each queue's first split point. It affects only the speed, not the result. It is kept only for queues with at least a page of claims.
     private readonly ConcurrentDictionary<string, string> _splits = new();
 
     public async ValueTask<Result> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
@@ -47,7 +47,7 @@ internal sealed class ItemSearch(IKeyValueStore store)
 
     private static string[] Bounds(string from, string? split, string end) => split is null ? [from, end] : [from, split, end];
 
-    // Null if the rest cannot be split. It is then read page by page.
+    // Returns the ID halfway through the unread part of a range, or null if that part cannot be split. It is then read page by page.
     private static string? Middle(string last, Page page)
     {
         if (!ItemId.IsValid(last))

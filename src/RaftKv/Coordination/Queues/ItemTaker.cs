@@ -37,7 +37,8 @@ internal sealed class ItemTaker(QueueKeys keys, WaitEntry place, LeasePool lease
         }
     }
 
-    // A consumer of an earlier release leaves the attempt record behind. An item that is deleted by hand leaves its claim, which distorts the counts.
+    // Deletes attempt records and claims that have no item. A consumer of an earlier release leaves the attempt record behind. Deleting an item
+    // manually leaves its claim, which makes the claim count wrong.
     private async ValueTask RemoveOrphansAsync(IReadOnlyList<string> orphans, CancellationToken cancellationToken)
     {
         foreach (string id in orphans)
@@ -64,13 +65,13 @@ internal sealed class ItemTaker(QueueKeys keys, WaitEntry place, LeasePool lease
         }
         catch (InvalidRequestException large) when (large.Error == RequestError.RequestTooLarge)
         {
-            // The value nearly fills a request, so it can only be delivered where it is.
+            // The value is too large to move within one request, so deliver the item at its current position.
             return await ClaimAsync(id, id, delivered.Record, []).InPlace();
         }
     }
 
-    // The attempt is counted in the same transaction as the claim, so a consumer that crashes has used one.
-    // The caller cannot cancel the transaction, because that could count an attempt that nobody makes.
+    // The attempt is counted in the same transaction as the claim, so it counts even if the consumer crashes. The caller cannot cancel the
+    // transaction, because that could count an attempt that nobody makes.
     private async ValueTask<Outcome> ClaimAsync(string id, string claimedId, KeyValue? previous, Operation[] move)
     {
         AttemptRecord before = AttemptRecord.Read(previous);
@@ -93,7 +94,7 @@ internal sealed class ItemTaker(QueueKeys keys, WaitEntry place, LeasePool lease
                 : default;
         }
 
-        // The response to a retried request omits a large item.
+        // If the response was lost, read the claim and the item separately. The response to a retried request omits a large item.
         long? claimedAt = took?.Revision ?? await ClaimedAtAsync(claim).InPlace();
         KeyValue? pair = took is null
             ? await Store.GetAsync(item.Start, cancellationToken: place.Lease.Ended).InPlace()
@@ -110,7 +111,7 @@ internal sealed class ItemTaker(QueueKeys keys, WaitEntry place, LeasePool lease
         Compare.Version(keys.Items.Single(id)).NotEqual(0),
         Compare.ModRevision(keys.Attempts.Single(id)).Equal(record?.ModRevision ?? 0));
 
-    // Null if the lease has expired meanwhile. Another consumer may then have the item.
+    // Returns the claim's create revision, or null if the lease has expired meanwhile. Another consumer may then have the item.
     private async ValueTask<long?> ClaimedAtAsync(byte[] claim) =>
         await Store.GetAsync(claim, cancellationToken: place.Lease.Ended).InPlace() is { } found && found.Lease == place.Lease.Id
             ? found.CreateRevision

@@ -89,7 +89,7 @@ public sealed class QueueItem : Hold
         monitor.ExpectsDeletion = true;
         try
         {
-            // Nesting the transaction would leave the caller fewer of TransactionOperationsMax.
+            // Merge the conditions instead of nesting the transaction. Nesting would reduce the caller's share of TransactionOperationsMax.
             Transaction guarded = Transaction.When([Guard, WaitEntry.LeaseGuard, .. transaction.Compares]).Then(transaction.Success);
             if (await WaitEntry.Store.TryCommitAsync(guarded, cancellationToken).InPlace() is { Succeeded: false })
             {

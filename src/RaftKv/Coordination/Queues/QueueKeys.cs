@@ -48,7 +48,7 @@ internal sealed class QueueKeys
             throw new InvalidRequestException(RequestError.TimeToLiveOutOfRange, $"The delay is {delay}, but must be between zero and 100 years.");
     }
 
-    /// <summary>Keeps an item from all consumers for a time. It replaces a consumer's claim.</summary>
+    /// <summary>Hides an item from all consumers until the delay has passed. This replaces a consumer's claim.</summary>
     public Operation Delay(string id, TimeSpan delay) => Operation.Put(Claims.Key(id), default, new PutOptions { TimeToLive = delay });
 
     /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
@@ -59,10 +59,10 @@ internal sealed class QueueKeys
     public Operation[] Remove(string id) => [Items.Delete(id), Claims.Delete(id), Attempts.Delete(id), DeadLetters.Delete(id)];
 
     /// <summary>A key prefix that is followed by item IDs.</summary>
-    /// <remarks>Endings are read as Latin-1, so that those of the application's keys also keep their bytes and their order.</remarks>
+    /// <remarks>Key suffixes are decoded as Latin-1, which preserves the bytes and the order even of the application's own keys.</remarks>
     internal sealed class Folder(string prefix)
     {
-        // Revisions stay below 10^16, so every ID begins with three zeros. Few keys of an application do, and the others are never read.
+        // Revisions stay below 10^16, so every ID begins with three zeros. Reading only that range skips nearly all of the application's own keys.
         public const string First = "000";
         public const string End = "001";
 

@@ -25,7 +25,7 @@ public sealed class Queues
     private readonly ItemSearch _search;
     private readonly TakerEviction _eviction;
 
-    // The clock of the items' due times. It is the one by which their delays expire.
+    // The clock for the items' due times. Their delays expire by the same clock.
     private readonly TimeProvider _dueTime;
 
     internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitQueue> line)
@@ -203,7 +203,7 @@ public sealed class Queues
         string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         QueueKeys keys = new(name);
-        // A letter that is requeued may fail again and get a later ID. The revision keeps it out, so that the enumeration ends.
+        // Ignore dead letters written after the first page. A requeued item may fail again and get a later ID, so the enumeration might never end.
         long start = 0;
         for (KeyRange? rest = keys.DeadLetters.All; rest is not null;)
         {
@@ -241,7 +241,7 @@ public sealed class Queues
     private static Transaction Delayed(QueueKeys keys, string id, ReadOnlyMemory<byte> value, TimeSpan delay) =>
         Transaction.Always(Operation.Put(keys.Items.Key(id), value), keys.Delay(id, delay));
 
-    // The application's keys are left out if they are on the first page, so the count is exact for a folder that fits on it.
+    // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.
     private static long Count(QueueKeys.Folder folder, OperationResult read) =>
         ((RangeResult)read).Count - ((RangeResult)read).Items.Count(pair => !ItemId.IsValid(folder.IdOf(pair)));
 

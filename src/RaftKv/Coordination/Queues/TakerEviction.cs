@@ -3,17 +3,18 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Deletes other processes' keys from a queue's wait queue when the first consumer leaves a ready item untaken.</summary>
+/// <summary>Deletes other processes' keys from a queue's wait queue when the first consumer fails to take a ready item.</summary>
 /// <remarks>
-/// Otherwise a crashed consumer would block the others until its lease expires. Evicting a live consumer is safe, also one of an earlier release:
-/// its claim is conditional on its key, so it fails and the consumer joins again.
+/// Without eviction, a crashed consumer would block the others until its lease expires. Evicting a live consumer is safe, even if it runs an earlier
+/// release. Its claim is conditional on its key, so the claim fails and the consumer rejoins the wait queue.
 /// </remarks>
 internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, ItemSearch search)
 {
     /// <summary>The time between two checks of one process, and the least time that the first consumer gets to take a ready item.</summary>
     public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
-    // A crashed process has up to AdmittedMax keys, mixed with those of live ones. The limit bounds how many live consumers must join again.
+    // The most keys that one eviction deletes. A crashed process has up to AdmittedMax keys, interleaved with those of live processes. The limit
+    // bounds how many live consumers must rejoin.
     private const int EvictedMax = 2 * Admission.AdmittedMax;
     private const int KeysPerTransaction = 8;
 
@@ -78,7 +79,7 @@ internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, Ite
         }
     }
 
-    // HealthyAt is a revision after which only a change of the queue can begin a stall.
+    // If HealthyAt is set, the queue was not stalled at that revision, and cannot stall until it changes.
     private async ValueTask<(bool HasEvicted, long? HealthyAt)> CheckAsync(QueueKeys keys, WaitQueue takers, CancellationToken cancellationToken)
     {
         (KeyValue? first, long revision) = await takers.FirstAsync(cancellationToken).InPlace();
@@ -98,7 +99,8 @@ internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, Ite
         return (false, null);
     }
 
-    // Keys do not show which process wrote them, so the later ones go too. Otherwise each key of a crashed process would cause another stall.
+    // Also evicts the consumers behind the first, because keys do not identify their process. Otherwise each key of a crashed process would cause
+    // another stall.
     private async ValueTask<bool> EvictAsync(WaitQueue takers, KeyValue first, CancellationToken cancellationToken)
     {
         RangeOptions oldestFirst = new() { SortBy = SortBy.CreateRevision, KeysOnly = true };
@@ -112,7 +114,7 @@ internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, Ite
             Transaction evict = Transaction
                 .When([.. group.Select(static pair => Compare.ModRevision(KeyRange.Single(pair.Key)).Equal(pair.ModRevision))])
                 .Then([.. group.Select(static pair => Operation.Delete(KeyRange.Single(pair.Key)))]);
-            // The first group unblocks this process's consumers, which ends their wait. That must not cancel the other groups.
+            // Only the first deletion is cancelable. It unblocks this process's consumers, and the end of their wait must not cancel the rest.
             if (await store.TryCommitAsync(evict, hasEvicted ? CancellationToken.None : cancellationToken).InPlace() is { Succeeded: false })
                 break;
             hasEvicted = true;

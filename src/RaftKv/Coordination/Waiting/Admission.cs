@@ -69,7 +69,8 @@ internal sealed class Admission(IKeyValueStore store)
         Dispatch(ticket.Line);
     }
 
-    // Callers continue inline, and may end at once. Only one thread notifies them, in a loop, so that a long queue cannot overflow the stack.
+    // Notifies the admitted and refused callers. They continue inline and may re-enter this method, so one thread notifies them in a loop. Recursion
+    // would overflow the stack on a long queue.
     private void Dispatch(Line line)
     {
         for (bool isDispatcher = false; ; isDispatcher = true)

@@ -3,7 +3,7 @@ namespace RaftKv.Coordination;
 /// <summary>Validates the options of holds, and classifies their failures.</summary>
 internal static class HoldRules
 {
-    // With less, a single slow write would lose the hold.
+    // With a shorter time to live, a single slow write could make the hold expire.
     private static readonly TimeSpan TimeToLiveMin = TimeSpan.FromMilliseconds(100);
 
     // A crashed holder blocks the others for this long, so a larger value is a mistake.

@@ -10,7 +10,7 @@ namespace RaftKv.Coordination;
 internal sealed class KeyMonitor(
     IKeyValueStore store, TimeProvider time, ReadOnlyMemory<byte> key, Func<KeyValue, bool> isIntact, Action lose, CancellationToken ended)
 {
-    // Most holds end sooner, and so need neither a read nor a watch.
+    // The key is watched only after this time. Most holds end sooner, and so need neither a read nor a watch.
     private static readonly TimeSpan WatchedAfter = TimeSpan.FromMilliseconds(100);
 
     private readonly long _since = time.GetTimestamp();
@@ -56,7 +56,7 @@ internal sealed class KeyMonitor(
         }
         catch (Exception failed) when (IsUnanswered(failed))
         {
-            // The hold has ended, or the store rejects the watch. In that case, the checks after each keep-alive remain.
+            // The hold has ended, or the store rejects the watch. Without a watch, the key is still checked after each keep-alive.
         }
     }
 

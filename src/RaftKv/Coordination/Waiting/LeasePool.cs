@@ -82,8 +82,8 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
     }
 
     /// <summary>
-    /// Revokes a lease and so deletes its keys. This also settles a write with an unknown outcome, which is rejected if it arrives later. If the
-    /// revocation fails, the lease expires, because it is no longer renewed.
+    /// Revokes a lease and so deletes its keys. A pending write that uses the lease is rejected if it arrives later, so it leaves no key behind. If
+    /// the revocation fails, the lease expires, because it is no longer renewed.
     /// </summary>
     public async ValueTask GiveUpAsync(HeldLease lease)
     {
@@ -129,7 +129,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
         lock (_lock)
         {
             _held.Add(lease);
-            // Restarting the timers for every lease would postpone all renewals for as long as a burst lasts.
+            // Restart the timers only to shorten the interval. Restarting them for every lease would postpone all renewals until a burst ends.
             if (_interval is null || IntervalFor(lease) < _interval)
                 SetTimers(IntervalFor(lease));
         }

@@ -8,7 +8,8 @@ namespace RaftKv.Coordination;
 /// that uses this store renews its lease here.
 /// </summary>
 /// <remarks>
-/// A key that was written a whole revision bump ago may be from before a restore. It may also be just old, so it cannot simply be hidden.
+/// A restore raises the revision by RevisionBump, so a key that is at least that many revisions old may predate a restore. Such a key is doubtful. It
+/// cannot simply be hidden, because it may just be old.
 /// </remarks>
 internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
 {
@@ -17,7 +18,7 @@ internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
     // The etcd API rounds a lease's remaining time to seconds, and the leader expires a lease slightly late.
     private static readonly TimeSpan Tolerance = TimeSpan.FromSeconds(2);
 
-    // The revision at which each lease was confirmed. A confirmation ages like a key, because the store may be restored again.
+    // The revision at which each lease was last seen to be renewed. It becomes doubtful again after RevisionBump, because of further restores.
     private readonly ConcurrentDictionary<long, long> _confirmedAt = new();
 
     /// <summary>Waits until the lease of each doubtful key is renewed or has expired. That takes up to about one time to live.</summary>
@@ -34,7 +35,7 @@ internal sealed class RestoredLeases(IKeyValueStore store, TimeProvider time)
             pair.Lease != 0 && revision - Math.Max(pair.ModRevision, _confirmedAt.GetValueOrDefault(pair.Lease)) >= StoreRecovery.RevisionBump;
     }
 
-    // A renewal shows as an expiry that has moved into the future.
+    // Polls a lease until it has expired or was renewed. A renewal is detected by the expiry time moving forward.
     private async Task ObserveAsync(long lease, long revision, CancellationToken cancellationToken)
     {
         long start = time.GetTimestamp();

@@ -40,7 +40,7 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
         }
         catch (OperationCanceledException) when (either.IsCancellationRequested)
         {
-            // Callers recognize a cancellation by its token, so it must carry theirs. Otherwise the deadline has passed.
+            // If the caller canceled, throw with the caller's own token, so that it recognizes the exception. Otherwise the deadline has passed.
             cancellationToken.ThrowIfCancellationRequested();
         }
     }

@@ -54,7 +54,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     {
         _localWaiters = localWaiters;
         localWaiters.Add(this);
-        // During a release, waiters wait for the deletion instead.
+        // If the hold ends without a release, wake the local waiters. During a release, they are woken after the key is deleted.
         lease.Ended.UnsafeRegister(
             static place =>
             {
@@ -87,7 +87,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            // The conditions protect a later hold with the same lease from a delayed deletion, and a record that has replaced the key.
+            // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
             Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
             if (lease.Lives && await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace())
             {
@@ -108,8 +108,8 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     private async ValueTask<bool> TryLeaveAsync(Transaction leave) =>
         await store.TryCommitAsync(leave).InPlace() is null or { Succeeded: true };
 
-    // Waits only for the commit: the key is then gone for the next waiter, whether or not it still existed. If it did not, the lease has expired too,
-    // which the lease's next user finds out.
+    // Waits only for the commit, not for the result. The key is then gone for the next waiter, whether or not it still existed. If the key was
+    // already gone, the lease has expired too, and the lease's next user detects that.
     private async ValueTask<bool> LeaveUnaskedAsync(Transaction leave)
     {
         // This shortcut is not part of IKeyValueStore, so it would bypass a decorator.

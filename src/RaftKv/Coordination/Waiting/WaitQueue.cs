@@ -14,7 +14,8 @@ namespace RaftKv.Coordination;
 /// <param name="name">The primitive's name.</param>
 internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWaiters localWaiters, Admission admission, string name)
 {
-    // Small pages include values, which saves a second read from etcd 3.7. Larger ones do not, because the application's records may be large.
+    // The largest page that is read with values, which saves a second read from etcd 3.7. Larger pages omit values, because the application's own
+    // values may be large.
     private const int PageWithValuesMax = 4;
     private const int PageGrowth = 4;
 
@@ -47,7 +48,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         {
             return [.. found.Items.Where(IsOfLine)];
         }
-        // etcd 3.7 omits the leases together with the values, unless it sorts by value.
+        // Sort by value, because etcd 3.7 otherwise omits the leases from a keys-only read.
         RangeOptions withLeases = new()
         {
             SortBy = SortBy.Value,
@@ -66,7 +67,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         WaitRule rule, ReadOnlyMemory<byte> value, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        // Callers that never wait have a queue of their own, so that waiters with the same name cannot block them.
+        // Callers that never wait use a separate admission queue, so that waiters for the same name cannot block them.
         using Admission.Ticket ticket = admission.Enqueue(rule == WaitRule.Unlimited ? name + "/" : name, isExclusive: rule == WaitRule.Exclusive);
         if (!await ticket.WaitAsync(deadline, cancellationToken).InPlace())
             return (null, true);
@@ -87,7 +88,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: 0, isLocal: true, cancellationToken).InPlace();
         if (rule.Next(Keys, line!) is null)
             return true;
-        // This member may not have applied a release yet.
+        // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
         (line, _) = await ReadOlderAsync(rule, own: 0, isLocal: false, cancellationToken).InPlace();
         return rule.Next(Keys, line!) is null;
     }
@@ -141,7 +142,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             }
             finally
             {
-                // This also removes a key whose write has an unknown outcome.
+                // Revoking the lease also removes a key whose write has an unknown outcome.
                 if (!isHeld)
                     await leases.GiveUpAsync(lease).InPlace();
             }
@@ -175,8 +176,8 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         }
     }
 
-    // The write also counts the queue, so a caller that need not wait reads no keys. If the key exists, a delayed write of the lease's previous user
-    // created it.
+    // Writes the caller's key and counts the queue in one transaction, so a caller that need not wait reads no keys. If the key already exists, it
+    // comes from a delayed write by the lease's previous user.
     private async ValueTask<(WaitEntry? WaitEntry, long Count)> EnterAsync(
         HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
     {
@@ -226,8 +227,8 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         }
     }
 
-    // Reads only as many keys as the rule needs, newest first. They are older than the key that was created at the revision 'own', or any keys for 0.
-    // The list is null if that key is not in the queue.
+    // Reads the keys older than the caller's key, newest first, and only as many as the rule needs. 'own' is the create revision of the caller's key,
+    // or 0 to read from the newest key. The list is null if the caller's key is not in the queue.
     private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
         WaitRule rule, long own, bool isLocal, CancellationToken cancellationToken)
     {

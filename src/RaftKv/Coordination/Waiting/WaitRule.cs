@@ -58,7 +58,8 @@ internal abstract class WaitRule
         public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilDeleted(older.Count == 0 ? null : older[0]);
     }
 
-    // A shared holder that had to read many keys rewrites its own. A shared key with a version above 1 thus proves that no older key is exclusive.
+    // A shared holder that had to read many keys rewrites its own key. A shared key with a version above 1 thus proves that no older key is
+    // exclusive, so later callers can stop reading there.
     private sealed class SharedRule : WaitRule
     {
         public override ReadOnlyMemory<byte> Value => SharedValue;
@@ -96,7 +97,8 @@ internal abstract class WaitRule
 
         public override bool MustSignal(IReadOnlyList<KeyValue> older) => true;
 
-        // Any holder may leave first. Only the first waiter watches all of them; each later waiter watches its predecessor for the signal.
+        // Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
+        // predecessor rewrites when it acquires a slot.
         public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) =>
             older.Count < countMax ? null
             : older.Count == countMax ? new Awaited(line, OnlyDeletes: true, older[0])

@@ -16,7 +16,7 @@ internal sealed class CreationIndex
     // Smaller ranges are scanned.
     private const int KeysMin = 128;
 
-    // For all ranges together: about 25,000 keys of locks.
+    // The memory limit for all ranges together, which is enough for about 25,000 lock keys.
     private const long BytesMax = 4 << 20;
     private const int BytesPerKey = 128;
 
@@ -137,7 +137,7 @@ internal sealed class CreationIndex
             }
         }
 
-        // The upper bound is 0 for none.
+        // A revisionMax of 0 means no upper bound.
         public IEnumerable<byte[]> Between(long revisionMin, long revisionMax)
         {
             long max = revisionMax == 0 ? Revision : Math.Min(revisionMax, Revision);

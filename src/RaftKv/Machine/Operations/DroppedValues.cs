@@ -15,7 +15,9 @@ internal static class DroppedValues
 
     private static readonly byte[] ObjectPrefix = KeyRange.Bytes(ObjectRoot);
 
-    /// <summary>Whether an empty old version of a key may have had a value. An object's counter never has one: only its version matters.</summary>
+    /// <summary>
+    /// Whether an empty old version of a key may have had a value. A replicated object's counter key is always empty, so it is excluded.
+    /// </summary>
     public static bool MayBeDropped(IEnumerable<TransientValues> rules, ReadOnlyMemory<byte> key) =>
         rules.Any(rule => key.Span.StartsWith(rule.KeyPrefix.Span)) && !(key.Span.StartsWith(ObjectPrefix) && key.Span.EndsWith("/n"u8));
 

@@ -44,7 +44,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
         if (Refusal(operation, path) is { } refusal)
             return refusal;
         bool isBound = format >= MachineFormat.Second;
-        // No request is larger than half the bound, so one pair never exceeds it.
+        // A single pair cannot exceed AnswerSize.BytesMax, which is twice the largest request. Measure it only if a response is built.
         bool isMeasured = AnswerSize.PairsMax(operation) > (isStamped || isAwaited ? 0 : 1) && (isBound || isAwaited);
         long size = isMeasured ? AnswerSize.Of(operation, path.FromStart(), view) : 0;
         bool isTooLarge = size > AnswerSize.BytesMax;
@@ -64,7 +64,7 @@ internal sealed class OperationRunner(IStoreView view, IStoreWriter? writer)
             return Done(null, isLarge: isLarge);
         WriteEffect effect = EffectSince(before);
 
-        // No later attempt could get this response either.
+        // Reject the operation outright: it changed nothing, and its response would be too large on every retry.
         if (effect == WriteEffect.Unchanged && size > AnswerSize.BytesMax)
             return Refuse(StoreStatus.AnswerTooLarge, 0);
         return Done(null, StoreStatus.AppliedUnanswered, (long)effect, isLarge);

@@ -7,9 +7,12 @@ namespace RaftKv.Machine;
 /// <param name="TimeToLive">How long the lease lasts without a renewal.</param>
 /// <param name="Grant">The log entry that granted the lease. It distinguishes leases that have had the same ID.</param>
 /// <param name="Remaining">
-/// The time that a new leader gives a lease without a deadline. It is the full time to live for a held lease, which may have been renewed just now.
+/// The time that a new leader gives a lease without a deadline. It is the full time to live if the leader renews the lease without log entries,
+/// because a renewal may just have happened.
 /// </param>
-/// <param name="Deadline">From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null for a held lease.</param>
+/// <param name="Deadline">
+/// From format 6 on: a time on the cluster's clock that no acknowledged renewal exceeds. Null if the lease is renewed without log entries.
+/// </param>
 internal readonly record struct LeaseRecord(long TimeToLive, long Grant, long Remaining, long? Deadline = null)
 {
     private const int PageLeases = 4096;

@@ -14,7 +14,7 @@ internal sealed class LoadProgress
     /// <summary>The store's revision after those bytes. A different revision shows that another write has intervened.</summary>
     public long Revision { get; init; } = 1;
 
-    /// <summary>The lowest order that the next version within that revision may have.</summary>
+    /// <summary>The lowest position within that revision that the next key version may have.</summary>
     public int NextOrder { get; init; } = int.MaxValue;
 
     /// <summary>The beginning of an entry whose end is in the next piece.</summary>

@@ -67,7 +67,7 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
                 continue;
             if (reading.Remaining == LeaseReading.Unused)
             {
-                // A put may have attached a key since the leader looked.
+                // Check for keys again, because a put may have attached one since the leader found the lease unused.
                 if (transaction.KeysOfLease(reading.Id, default, bytesMax: 1).Count == 0)
                     TryEnd(reading.Id);
                 goesOn?.Invoke();

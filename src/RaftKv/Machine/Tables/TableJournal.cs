@@ -70,7 +70,8 @@ internal sealed class TableJournal(string ignoredRecord)
         });
 
     /// <summary>
-    /// Records a put of an empty value. It skips the library's own keys: restores know them, and objects write one with every command.
+    /// Records a put of an empty value. Keys under <c>raftkv/</c> are skipped: a restore handles them itself, and replicated objects write an empty
+    /// value with every command.
     /// </summary>
     public void NotePut(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
     {

@@ -103,7 +103,8 @@ internal sealed class CommandOutcomes(ObjectHost host, ObjectKeys keys, ReplicaR
         if (roster.FindFirstRecorder() is var first && first != _first)
             (_first, _missedHeadStarts) = (first, 0);
         bool yields = _first is not null && _missedHeadStarts < MissedHeadStartsMax;
-        // While yielding, settle only up to the checkpoint. A stalled replica resumes from there, and would stall again on later settled commands.
+        // While another replica has a head start, settle only up to the checkpoint. If that replica is stalled, it resumes from the checkpoint, and
+        // would stall again on later settled commands.
         long upTo = yields && checkpoint > Settled ? checkpoint : applied;
         List<Operation> puts = [];
         long room = host.PayloadBytesMax - (2 * RecordBytesMax);

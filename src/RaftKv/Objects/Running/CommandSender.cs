@@ -197,7 +197,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
         catch (RaftKvException unanswered) when (unanswered.Outcome == WriteOutcome.Applied)
         {
-            // The transaction has run, but its condition may have failed.
+            // Report an unknown outcome: the transaction has run, but its condition may have been false.
             Fail(sent.Id, Copy(unanswered, WriteOutcome.Unknown));
         }
         catch (Exception failure)

@@ -12,7 +12,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
     // The determinism check applies every command twice. It is skipped above this count, because it would slow down a busy object.
     private const int ReplayCheckCommandsMax = 4096;
 
-    // A larger state is released before its copy is deserialized, so that it is not in memory twice. The exception is after a failed snapshot.
+    // Above this size, a state is released before its copy is deserialized, so that it is not in memory twice. After a failed snapshot, it is kept.
     private const int SmallBytesMax = 8 * 1024 * 1024;
 
     // The commands and migrations applied since _base. A nonzero version marks a migration.

@@ -24,7 +24,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     /// <inheritdoc cref="Declaration.Replica"/>
     /// <remarks>
     /// Bits 46 and 47 are clear, so that incrementing the ID never sets the flag in an entry's key. Release dc9170f0 reads the top 16 bits as a build
-    /// ID. It takes this replica for another build, and therefore records every outcome while this replica runs.
+    /// ID. It therefore treats this replica as another build, and records every outcome while this replica runs.
     /// </remarks>
     public long Replica { get; } = hub.Host.Node.DrawNumber() & ~(3L << 46);
 
@@ -42,7 +42,9 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     /// <summary>Whether the store has this replica's current declaration.</summary>
     public bool IsDeclared => _current.Own?.StalledAt == StalledAt;
 
-    /// <summary>Whether another member's declaration has blocked an action since the last check that its replica is still running.</summary>
+    /// <summary>
+    /// Whether another member's declaration has blocked an action since that member was last probed. Its replica may have stopped since.
+    /// </summary>
     public bool IsInDoubt => _isInDoubt;
 
     /// <summary>Reads the declarations from this member's store.</summary>
@@ -92,7 +94,7 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
         _isInDoubt = false;
         Declaration[] declared = [.. _current.Others.Select(static other => other.Declared)];
         Dictionary<long, MemberProbe.Answer?> answers = await hub.Probe.AskAsync(keys.Name).InPlace();
-        // A member that is reopening the object replaces its own old declaration.
+        // Keep the declaration of a member that is reopening the object, because that member replaces the declaration itself.
         await DeleteAsync(declared.Where(one => HasEnded(one) || answers.GetValueOrDefault(one.Member) is { LatestVersion: null })).InPlace();
         return answers;
     }
@@ -155,8 +157,8 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
 
     /// <summary>Whether a replica is known to have stopped, without probing its member.</summary>
     /// <remarks>
-    /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They lie a revision bump in the past. If a
-    /// running replica's declaration gets that old and is deleted, the replica stores it again.
+    /// A restored store has the declarations of the original cluster, whose members may have the same IDs. They are recognized by their age: at least
+    /// RevisionBump revisions. If a running replica's declaration gets that old and is deleted, the replica stores it again.
     /// </remarks>
     public bool HasEnded(Declaration declared) => declared.Member == _host.Node.Status.NodeId.Value
         ? !hub.Runners.Any(runner => runner.Id == declared.Replica && runner.LatestVersion is not null)

@@ -15,7 +15,7 @@ internal static class SnapshotCoveredCalls
     /// <param name="loaded">The snapshot and the records that the replica has loaded.</param>
     public static void End<TState>(ObjectHost host, ObjectKeys keys, CommandSender<TState> sender, ObjectChanges loaded)
     {
-        // Only the settled revision proves that a command without a failure record succeeded. Later calls time out with an unknown outcome.
+        // Only up to the settled revision does a missing failure record prove success. Calls for later entries time out with an unknown outcome.
         long last = Math.Min(loaded.Header?.Revision ?? 0, loaded.Settled ?? 0);
         foreach ((long id, ReadOnlyMemory<byte> key) in last > 0 ? sender.ListSent() : [])
         {

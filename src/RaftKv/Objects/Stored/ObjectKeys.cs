@@ -8,7 +8,9 @@ internal sealed class ObjectKeys
     /// <summary>The prefix of the keys of all objects.</summary>
     public const string Root = Machine.DroppedValues.ObjectRoot;
 
-    /// <summary>A flag in the ID part of an entry's key. It means that the sender reports no result until the entry is settled.</summary>
+    /// <summary>
+    /// A flag in the ID part of an entry's key. It means that the sender reports no result until the entry's outcomes are recorded.
+    /// </summary>
     private const long Contested = 1L << 47;
 
     private const int NameLengthMax = 64;

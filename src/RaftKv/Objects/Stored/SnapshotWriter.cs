@@ -12,7 +12,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private const int EntriesAtOnce = 1024;
     private const int CommitAttemptsMax = 16;
 
-    // The entry count is checked only if requests may be this large. With the longest object name, the check does not fit in the minimum
+    // The smallest request limit at which a commit checks the entry count. With the longest object name, the check does not fit in the minimum
     // RequestBytesMax.
     private const int CountedCommitBytesMax = 1024;
 
@@ -21,8 +21,9 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     private long? _storeBytes;
 
     /// <summary>
-    /// Called when one of this replica's entries is applied. The first call records the store's size, which decides the default history limit.
-    /// Earlier, the store may not have caught up. By the first snapshot, the application may already have filled it.
+    /// Called when one of this replica's entries is applied. The first call records the store's size, which decides the default history limit. Before
+    /// that, the store may not have caught up. Waiting until the first snapshot is too late, because the application may have filled the store by
+    /// then.
     /// </summary>
     public void NoteOwnEntry() => _storeBytes ??= host.StoreBytesUsed();
 
@@ -81,7 +82,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
     public async Task TruncateAsync(long revision)
     {
         await new ReadThread(host.Node, default);
-        // Delete only where this snapshot exists. If this member's store has diverged, the other members may lack it.
+        // Make the deletions conditional on the snapshot. If this member's store has diverged, the other members may lack the snapshot.
         Compare hasSnapshot = Compare.ModRevision(keys.Header).Greater((_reader.ReadHeader()?.StoredAt ?? 0) - 1);
         for (KeyRange rest = keys.EntriesUpTo(revision); ;)
         {
@@ -93,7 +94,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             rest = rest.After(run.Length == 0 ? page[^1].Key : run[^1].Key);
             if (run.Length == 0)
                 continue;
-            // A lagging writer may insert a new entry into this key range at any time, so delete only if all its entries are covered.
+            // A lagging writer may add an entry to this key range at any time, so delete the range only if the snapshot covers all its entries.
             KeyRange held = KeyRange.Between(run[0].Key, rest.Start);
             Compare isAllHeld = Compare.ModRevision(held).Less(revision + 1);
             await host.TransactAsync(Transaction.When(hasSnapshot, isAllHeld).Then(Operation.Delete(held))).InPlace();
