@@ -14,8 +14,8 @@ internal static class IdentityResolver
 {
     private const int ForcedMax = 99;
 
-    // The cluster names that the store uses. Every cluster starts with the first, and each force-new-cluster takes the next. Clusters are
-    // distinguished by their member IDs, which are derived from the peer URLs and the token.
+    // The cluster names that the store uses. Every cluster starts with the first name, and each force-new-cluster switches to the next name. Clusters
+    // are distinguished by their member IDs, which are derived from the peer URLs and the token.
     private static readonly string[] StoreNames = ["etcd", .. Enumerable.Range(1, ForcedMax).Select(time => $"etcd-{time}")];
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
@@ -78,7 +78,7 @@ internal static class IdentityResolver
             using CancellationTokenSource patience = new(Patience, TimeProvider.System);
             try
             {
-                // Try each URL. The cluster records only the first one that "member add" listed.
+                // Try each of this member's peer URLs, because the cluster records only the first URL that was passed to "member add".
                 foreach (EndPoint own in settings.Cluster.Self.PeerUrls.Select(UrlList.ToReach))
                 {
                     (string name, NodeId? self) = await AskAsync(UrlList.ToReach(url), own, certificates, patience.Token).ConfigureAwait(false);

@@ -13,7 +13,7 @@ internal sealed class ConsoleAudit(AuditTrail trail)
 
     private static readonly object BodyItem = new();
 
-    /// <summary>Remembers the body of a request, as its handler has understood it.</summary>
+    /// <summary>Saves the request body for the audit trail, as the handler parsed it.</summary>
     public static void NoteBody(HttpContext context, JsonElement body) => context.Items[BodyItem] = body;
 
     /// <summary>Reads the body of a change that is refused before its handler runs, so that the trail shows what was attempted.</summary>
@@ -45,7 +45,8 @@ internal sealed class ConsoleAudit(AuditTrail trail)
         {
             User = HttpAudit.UserOf(context),
         };
-        // ASP.NET Core ignores the case of a parameter's name, so it must not decide whether the parameter is recorded.
+        // Compare names case-insensitively, as ASP.NET Core does. Otherwise a client could change the case to keep a parameter out of the audit
+        // trail.
         foreach ((string name, StringValues text) in request.Query.Where(static parameter => parameter.Key.All(char.IsAsciiLetter)))
         {
             if (name.Equals("keyId", StringComparison.OrdinalIgnoreCase))

@@ -3,8 +3,8 @@ using RaftKv.Records;
 namespace RaftKv.Etcd;
 
 /// <summary>
-/// Caches the parsed value of a record from this member's local state. Every request needs some records, so one is read again only after the store's
-/// records have changed.
+/// Caches the parsed value of a record from this member's local state. Some records are needed by every request, so a record is read again only after
+/// the store's records have changed.
 /// </summary>
 /// <param name="records">The store's records.</param>
 /// <param name="name">The record's name.</param>
@@ -14,7 +14,10 @@ internal sealed class CachedRecord<T>(StoreRecords records, string name, Func<Re
 {
     private Entry? _current;
 
-    /// <summary>Whether a read fails while the store is not open yet. Set it if reporting a missing record would admit every client.</summary>
+    /// <summary>
+    /// Whether a read throws while the store is not open yet. Otherwise the record is reported as missing. Set this if a missing record would give
+    /// every client access.
+    /// </summary>
     public bool NeedsOpenStore { get; init; }
 
     /// <summary>The value.</summary>

@@ -133,7 +133,7 @@ public static class EtcdApiExtensions
                 return next(context);
             if (!publication.HoldsCalls)
                 return gate.PassAsync(context, next);
-            // A member that has not caught up may not know that authentication is enabled.
+            // Reject the request, because a member that has not caught up may not know that authentication is enabled.
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
             return context.Response.WriteAsync("This member has not caught up with a leader yet.\n");
         });
@@ -202,7 +202,7 @@ public static class EtcdApiExtensions
         ApiCalls.AddOwn(calls, services.GetRequiredService<HealthService>(), reflection);
     }
 
-    // Sharing the application's server takes private members of Kestrel. AddEtcdServer needs none, so this remains only for released callers.
+    // Sharing the application's server relies on private members of Kestrel. AddEtcdServer does not, so this remains only for backward compatibility.
     private static ApiPorts PortsOfApplication(KestrelServerOptions kestrel)
     {
         IServiceProvider services = kestrel.ApplicationServices;

@@ -96,7 +96,7 @@ public sealed class EtcdApiOptions
     public long QuotaBytes { get; set; } = 2L * 1024 * 1024 * 1024;
 
     /// <summary>Whether a request that would exceed <see cref="QuotaBytes"/> is rejected and raises the alarm.</summary>
-    /// <value>Default false: only the store's own quota applies, which rejects requests after it is exceeded.</value>
+    /// <value>Default false: only the store's own quota applies, and requests are rejected once it is exceeded.</value>
     public bool EnforcesQuota { get; set; }
 
     /// <summary>Whether the metrics include a histogram of call durations for each method.</summary>

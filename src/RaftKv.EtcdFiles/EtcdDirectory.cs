@@ -137,15 +137,16 @@ public sealed class EtcdDirectory : IDisposable
         return directory;
     }
 
-    // Replays the membership changes and advances Known. A sole voter's entries are all committed. That does not hold for a learner, which may have
-    // entries that the voter lost in a crash. An uncommitted membership change is rejected, because it leaves the quorum unclear.
+    // Replays the membership changes and advances Known. If this member is the only voter, all its entries are committed. A learner's entries may not
+    // be, because the voter may have lost them in a crash. An uncommitted membership change is rejected, because it leaves the quorum unclear.
     private void Settle(ulong cut, EtcdMembership stored, bool isLearnersMaxAFlag, string logFolder)
     {
         foreach (EtcdLogEntry entry in Log.Entries.Where(entry => entry.Index > cut))
         {
             if (entry.Index > Known && IsSoleVoter)
                 Known = entry.Index;
-            // etcd commits a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, and only up to Included.
+            // etcd commits the addition of a learner beyond its limit, but rejects it when applying it. Only the database shows the outcome, up to
+            // Included.
             bool isLearnerUnknown = Members.FurtherLearner(entry) is { } learner && !stored.Knows(learner);
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && isLearnersMaxAFlag && entry.Index > Included))
             {

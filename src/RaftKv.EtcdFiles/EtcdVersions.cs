@@ -34,7 +34,7 @@ public static class EtcdVersions
     }
 
     /// <summary>
-    /// Whether the database is from etcd 3.6 or later. Those versions read the members from it, and have a configurable learner limit.
+    /// Whether the database is from etcd 3.6 or later. Those versions read the members from the database, and have a configurable learner limit.
     /// </summary>
     internal static bool HasMembersInDatabase(BoltFile database) =>
         StatedIn(database) is [_, ..] versions && Array.TrueForAll(versions, version => Parse(version).CompareTo((3, 6)) >= 0);

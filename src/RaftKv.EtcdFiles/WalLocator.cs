@@ -18,7 +18,7 @@ internal static class WalLocator
         if (string.IsNullOrEmpty(named) || Path.GetRelativePath(inner, named) == ".")
             return inner;
         ulong included = EtcdDatabase.NumberIn(EtcdDatabase.ReadSmall(database, EtcdDatabase.Meta), "consistent_index");
-        // If the inner log ends before the database does, etcd has continued in --wal-dir.
+        // If the log in member/wal ends before the database does, etcd has continued in --wal-dir.
         if (Read(inner) is not { } own || own.LastIndex < included)
         {
             RequireSameRestore(member, named, included);
@@ -32,7 +32,8 @@ internal static class WalLocator
                 + $"move {inner} away instead.");
     }
 
-    // A restore writes a snapshot with term 1 at the database's last index, and records it in the log.
+    // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it
+    // in its log.
     private static void RequireSameRestore(string member, string named, ulong included)
     {
         string snapshot = Path.Combine(member, "snap", string.Create(CultureInfo.InvariantCulture, $"{1:x16}-{included:x16}.snap"));

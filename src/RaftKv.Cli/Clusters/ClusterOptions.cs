@@ -90,7 +90,8 @@ internal sealed class ClusterOptions
         return addresses.Length > 0 ? new EmbeddedCluster(addresses, access) : throw new IOException("--peers is empty; write host:port.");
     }
 
-    // The command line takes precedence over all variables. The last variable is the application's own, for a shell in its container.
+    // The command line takes precedence over all environment variables. RaftKv__SharedSecret is the application's own setting: reading it last lets
+    // the tool work in a shell in the application's container.
     private string? Secret(ParseResult parsed) => parsed.GetValue(_secret) ?? SecretIn(parsed.GetValue(_secretFile))
         ?? VariableOf(_secret) ?? SecretIn(VariableOf(_secretFile)) ?? Variable("RaftKv__SharedSecret");
 
@@ -101,7 +102,7 @@ internal sealed class ClusterOptions
     private static PemCertificateSource? Certificates(EtcdCredentials files) => files switch
     {
         { CertificateFile: null, TrustedRootsFile: null } => null,
-        // The members decide whether a certificate must name the cluster. A certificate that names another cluster is still rejected.
+        // Accept a certificate that names no cluster, because the members decide whether it must. One that names another cluster is still rejected.
         { CertificateFile: { } own, TrustedRootsFile: { } roots } => new(own, files.KeyFile ?? own, roots) { AcceptsUnnamed = true },
         _ => throw new IOException("--cert and --cacert must be given together, because the members and the tool verify each other's certificates."),
     };

@@ -3,7 +3,7 @@ namespace RaftKv.Cli.Clusters;
 /// <summary>Combines the failures of all members into one error.</summary>
 internal static class MemberFailures
 {
-    /// <summary>Prefers a refusal to a timeout, because it is more informative and usually the same for all members.</summary>
+    /// <summary>Prefers a refusal to a timeout, because a refusal is more informative and usually the same for all members.</summary>
     public static RaftKvException Reason(IEnumerable<RaftKvException> failures)
     {
         RaftKvException[] all = [.. failures];

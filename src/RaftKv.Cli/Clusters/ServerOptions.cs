@@ -24,7 +24,7 @@ internal sealed class ServerOptions(IDictionary variables)
     private readonly Option<string?> _key = new("--key") { Description = "a file with the client certificate's private key" };
     private readonly Option<string?> _user = new("--user") { Description = "servers: the user and password, as name:password" };
 
-    /// <summary>The environment variable that replaces an option that is not on the command line, such as RAFTKV_ENDPOINTS.</summary>
+    /// <summary>Returns the value of an option's environment variable, such as RAFTKV_ENDPOINTS for --endpoints, or null if it is not set.</summary>
     public string? VariableOf(Option option) =>
         variables[$"RAFTKV_{option.Name.TrimStart('-').Replace('-', '_').ToUpperInvariant()}"] is string { Length: > 0 } value ? value : null;
 

@@ -4,8 +4,8 @@ namespace RaftKv.Cli.Directories;
 
 /// <summary>The paths in a server's data directory (docs/format.md).</summary>
 /// <remarks>
-/// Runbooks for etcd treat the <c>member</c> folder as a member's whole state, so the store and its identity file are inside it. The first layout
-/// kept both next to <c>member</c>. A server moves them at startup, and leaves links for older servers.
+/// Runbooks for etcd treat the <c>member</c> folder as a member's whole state, so the store and its identity file are inside it. An older layout kept
+/// both next to <c>member</c>. A server moves them at startup, and leaves links for older servers.
 /// </remarks>
 internal static class DataLayout
 {

@@ -3,7 +3,9 @@ using RaftKv.Encryption;
 
 namespace RaftKv.Cli.Directories;
 
-/// <summary>The plain copy of an encrypted backup or snapshot, in a private temporary folder. Commands examine such files with seeks.</summary>
+/// <summary>
+/// A decrypted copy of an encrypted backup or snapshot, in a private temporary folder. Commands need the copy because they seek in the file.
+/// </summary>
 internal sealed class DecryptedFile : IDisposable
 {
     private readonly DirectoryInfo _folder = ScratchFolder.Create("decrypted");

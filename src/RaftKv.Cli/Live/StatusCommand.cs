@@ -40,7 +40,8 @@ internal static class StatusCommand
         IOperatedCluster cluster, int? voters, int seconds, ToolOutput output, CancellationToken cancellationToken)
     {
         long since = TimeProvider.System.GetTimestamp();
-        // Under load, the members never have the same revision at once. So fix a goal: the highest revision when all were first ready.
+        // Under load, the members are never at the same revision. So wait for a fixed goal: the highest revision at the moment when all were first
+        // ready.
         long? goal = null;
         while (true)
         {

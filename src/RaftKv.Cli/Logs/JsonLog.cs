@@ -45,7 +45,7 @@ internal sealed class JsonLog(LogLevel least, IReadOnlyList<TextWriter> outputs,
         if (!IsEnabled(level))
             return;
         string at = (time ?? TimeProvider.System.GetUtcNow()).ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
-        // An audited key must stay as it is, even if it contains a node ID.
+        // Do not rewrite audit messages: a key in them must be logged unchanged, even if it contains a node ID.
         Func<string, string> rewrite = caller == Audit.AuditTrail.Category ? static text => text : Numbers.Rewrite;
         message = rewrite(message);
         // The console format writes the message without quotes, but still escapes control characters.

@@ -63,7 +63,8 @@ internal static class ApiHost
         .AddFilter("Microsoft", LogLevel.Warning)
         // Server reports a failed start itself, in one line.
         .AddFilter("Microsoft.Extensions.Hosting", LogLevel.None)
-        // While this category is enabled at any level, ASP.NET Core tracks every request. Failures are also logged by the server itself.
+        // Disable this category entirely. While it is enabled at any level, ASP.NET Core tracks every request. Failures are also logged by the server
+        // itself.
         .AddFilter("Microsoft.AspNetCore.Hosting", LogLevel.None)
         .AddFilter("Grpc", LogLevel.Warning);
 }

@@ -42,7 +42,7 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
             if (settings.LogDirectory is not null && options.LogDirectory is null)
                 TellThatLogStays();
             await using KeyValueStore store = await KeyValueStore.OpenAsync(options, stop).ConfigureAwait(false);
-            // Follow the store first. An initial member's recorded URL may have switched to TLS since the bootstrap.
+            // Use the store's peer URLs before the initial ones, because an initial member's URL may have switched to TLS since the bootstrap.
             settings.Peers.Follow(store);
             settings.Peers.Assume(founders);
             await library.FollowAsync(store).ConfigureAwait(false);
@@ -138,7 +138,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         return hasFailed ? Failed(store.Completion.Exception?.InnerException) : 0;
     }
 
-    // A rolling restart under systemd stops the next member when this one reports ready. So this one must be part of the quorum by then.
+    // A rolling restart under systemd stops the next member when this member reports ready. So report ready only once this member is part of the
+    // quorum.
     private async Task TellOnceReadyAsync(KeyValueStore store, Task ended)
     {
         while (!store.Status.IsReady && !ended.IsCompleted)

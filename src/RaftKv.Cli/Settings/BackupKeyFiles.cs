@@ -48,7 +48,7 @@ internal sealed class BackupKeyFiles(IDictionary variables)
     private static string? Checked(string setting, string? key) =>
         BackupKeys.Mistake(setting, key) is { } mistake ? throw new SettingsException(mistake) : key;
 
-    // After the tool's own variables come those of a server and of an application, for a shell in their container.
+    // Tries the option, this tool's environment variables, and then those of a server and an application, so that it works in their containers.
     private string? Key(ParseResult parsed, Option<string?> option, string setting)
     {
         string file = option.Name[2..].Replace('-', '_').ToUpperInvariant();

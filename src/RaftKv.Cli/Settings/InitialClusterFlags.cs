@@ -61,7 +61,7 @@ internal sealed class InitialClusterFlags
         return cluster;
     }
 
-    // If these settings were ignored, each member would bootstrap a cluster of its own.
+    // Rejects other sources of the initial members, such as discovery. If they were ignored, each member would bootstrap a cluster of its own.
     private static void RequireNoOtherSource(FlagValues values)
     {
         if (FlagTable.Discovery().FirstOrDefault(flag => values.Text(flag.Name).Length > 0) is { } asked)

@@ -46,7 +46,7 @@ internal sealed class PeerUrls
         ? urls.Any(UrlList.IsSecure)
         : _listeners.All(listener => listener.IsSecure);
 
-    /// <summary>Whether a socket of this member serves only URLs with https.</summary>
+    /// <summary>Whether a listening socket of this member requires TLS, because all URLs that it serves use https.</summary>
     public bool RequiresTlsAt(EndPoint socket) => _listeners.Any(listener => listener.IsSecure)
         && !_listeners.Any(listener => !listener.IsSecure && socket is IPEndPoint place && Covers(listener.Address, place));
 

@@ -62,7 +62,7 @@ internal sealed class BackupFolder
         point is null ? null : $"The content is that of revision {point.Revision}, saved at {Text(point.Time)}. {point.Warning}".TrimEnd();
 
     /// <summary>
-    /// Refuses to restore only one of several members. The folder may change before the next one is restored, so their states could differ.
+    /// Refuses to restore only one of several members. The folder may change before the next member is restored, so the members' states could differ.
     /// </summary>
     public static void RequireAllAtOnce(Option one, bool isOneOfSeveral)
     {

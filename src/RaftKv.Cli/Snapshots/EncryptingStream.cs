@@ -10,7 +10,7 @@ internal sealed class EncryptingStream(Stream file, BackupKey key) : SequentialS
 
     public override bool CanWrite => true;
 
-    // A member sends the header of an encrypted file in one piece.
+    // The first write shows whether the download is already encrypted, because a member sends that header in one piece.
     public override void Write(ReadOnlySpan<byte> buffer)
     {
         if (_isEncrypted is null && (_isEncrypted = buffer.StartsWith(EncryptedFormat.Start)) == false)

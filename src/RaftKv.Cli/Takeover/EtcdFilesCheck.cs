@@ -28,7 +28,8 @@ internal static class EtcdFilesCheck
             : null;
     }
 
-    // A store in the first layout has no origin record. Its content can prove that it was built from other files, but file times are only a hint.
+    // Handles a store in the old layout, which has no origin record. The store's content can prove that it was built from other etcd files.
+    // Modification times are only a hint.
     private static EtcdOrigin? RecognizeUnrecorded(string dataDirectory, string? logDirectory, string store, string identityFile)
     {
         bool areLater = AreLater(DataLayout.EtcdDatabase(dataDirectory), store, File.GetLastWriteTimeUtc(identityFile));
@@ -57,8 +58,8 @@ internal static class EtcdFilesCheck
         }
     }
 
-    // Whether the database was modified after the takeover. Copying a directory resets the file times, one folder after another. So the times are
-    // trusted only if the takeover time lies between those of the store's files. Otherwise CopyTime is allowed as a margin.
+    // Whether the database was modified after the takeover. Copying a directory resets the modification times, so they are trusted only if the store
+    // has files from both before and after the takeover. Otherwise the database must be newer by more than CopyTime.
     private static bool AreLater(string database, string store, DateTime takenOver)
     {
         DateTime[] times = [.. Directory.GetFiles(store, "*", SearchOption.AllDirectories).Select(File.GetLastWriteTimeUtc)];

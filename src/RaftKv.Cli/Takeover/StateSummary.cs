@@ -2,7 +2,10 @@ using RaftKv.Etcd.Takeover;
 
 namespace RaftKv.Cli.Takeover;
 
-/// <summary>Summarizes the state that changes when clients write, but not when a server merely runs. Leases show only through their keys.</summary>
+/// <summary>
+/// Summarizes the state that changes when clients write, but not when a server merely runs. Leases are not included, except through changes to their
+/// keys.
+/// </summary>
 /// <param name="Revision">The revision of the keys.</param>
 /// <param name="Users">Whether authentication is enabled, and the auth revision.</param>
 /// <param name="Members">The members, with their peer URLs and learner flags.</param>

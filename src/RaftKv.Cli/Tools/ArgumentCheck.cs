@@ -23,8 +23,8 @@ internal static class ArgumentCheck
         Token? previous = null;
         foreach (Token token in parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
         {
-            // Skip the values of options, which may begin with a dash, as in the password -abc. In --name=value the value is no element of args,
-            // so it is skipped too.
+            // Skip the values of options, which may begin with a dash, as in the password -abc. The value in --name=value is skipped too, because it
+            // is not a separate element of args.
             bool isValue = previous is { Type: TokenType.Option } && !token.Value.StartsWith("--", StringComparison.Ordinal)
                 && command.Options.Any(option => option.Name == previous.Value && option.Arity.MinimumNumberOfValues > 0);
             if (token.Type == TokenType.Argument && !isValue && args.Contains(token.Value)
@@ -53,7 +53,7 @@ internal static class ArgumentCheck
             .FirstOrDefault(mistake => mistake is not null);
     }
 
-    /// <summary>Reports a surplus argument without quoting it if the command line has a secret, of which it may be a part.</summary>
+    /// <summary>If the command line has a secret, reports an extra argument without quoting it, because it may be part of the secret.</summary>
     /// <returns>The message, or null if there is no such argument.</returns>
     public static string? StraySecret(ParseResult parsed) =>
         parsed.UnmatchedTokens.Count > 0 && parsed.Tokens.FirstOrDefault(token => Secrets.Contains(token.Value)) is { } option

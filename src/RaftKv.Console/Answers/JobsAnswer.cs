@@ -14,7 +14,7 @@ internal sealed record JobAnswer(string Name, int Replicas)
 {
     public string? Schedule { get; init; }
 
-    /// <summary>The due time of the run that has started but not completed.</summary>
+    /// <summary>When the run in progress was due. That run has started, but not completed.</summary>
     public DateTimeOffset? Pending { get; init; }
 
     public int Failures { get; init; }

@@ -19,7 +19,7 @@ internal sealed class KeyEndpoints(KeyValueStore store, ConsoleGate gate)
     private const int PageVersions = 20;
     private const int PreviewBytes = 160;
 
-    // About 100 ms of work. The page then requests the next part, so that the user can cancel a long search.
+    // Limits one search request to about 100 ms of work. The page then requests the next part, so that the user can cancel a long search.
     private const int SearchedKeysMax = 100_000;
     private const int SearchPage = 1000;
 

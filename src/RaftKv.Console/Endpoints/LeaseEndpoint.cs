@@ -81,7 +81,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
             }),
     ];
 
-    // The first contender is a holder. If it is shared, so are the shared contenders that directly follow it.
+    // The first contender is a holder. If it holds a shared lock, the shared contenders that directly follow it are holders too.
     private static List<ContenderAnswer> Places(List<KeyValue> line, ILookup<long, InstanceAnswer> instances)
     {
         int sharing = line.TakeWhile(static place => place.Value.Span.SequenceEqual(Shared)).Count();

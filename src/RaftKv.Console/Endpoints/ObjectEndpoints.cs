@@ -7,7 +7,9 @@ using RaftKv.WebConsole.Members;
 
 namespace RaftKv.WebConsole.Endpoints;
 
-/// <summary>Replicated objects. A state is as confidential as the object's keys, and so are warnings and faults, which may quote it.</summary>
+/// <summary>
+/// The endpoints for replicated objects. An object's state is as confidential as its keys. So are its warnings and faults, which may quote the state.
+/// </summary>
 internal sealed class ObjectEndpoints(KeyValueStore store, ConsoleGate gate)
 {
     private const string Root = "raftkv/objects/";

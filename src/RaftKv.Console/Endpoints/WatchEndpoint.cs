@@ -11,7 +11,7 @@ namespace RaftKv.WebConsole.Endpoints;
 /// <summary>Streams key changes as server-sent events.</summary>
 /// <remarks>
 /// The application authorizes only the start of a request. So a stream ends after <see cref="Lifetime"/>, and the browser must pass authorization
-/// again. It resumes after the event ID that ends the stream, and misses no change.
+/// again. The browser resumes from the stream's last event ID, so it misses no change.
 /// </remarks>
 internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeProvider time, CancellationToken stopping)
 {

@@ -47,7 +47,7 @@ internal sealed class ChartRecorder : IDisposable
     {
         KeyValueStoreStatus status = _store.Status;
         Volatile.Write(ref _member, status.NodeId.Value);
-        // Wait until the member is ready, because catching up after startup would distort the write rate.
+        // Wait until the member is ready, because catching up after startup would inflate the write rate.
         if (status.Fault is not null || (_last is null && !status.IsReady))
             return;
         if (_last is var (at, revision))

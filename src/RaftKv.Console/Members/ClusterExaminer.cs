@@ -7,7 +7,7 @@ internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    // An older examination is neither shown nor used for comparison.
+    // The maximum age of an examination that is shown or used for comparison.
     private static readonly TimeSpan AgeMax = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();

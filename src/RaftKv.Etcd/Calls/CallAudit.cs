@@ -24,7 +24,9 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
 
     private readonly AuditTrail _trail = store.CreateAuditTrail(loggers);
 
-    /// <summary>Describes a call before it runs, because it may change its own user or its request. Returns null if the call is exempt.</summary>
+    /// <summary>
+    /// Describes a call before it runs, because the call may change its own user or modify its request. Returns null if the call is exempt.
+    /// </summary>
     /// <param name="context">The call.</param>
     /// <param name="request">Its request, or null for a stream of requests.</param>
     public AuditEntry? Begin(ServerCallContext context, object? request)
@@ -47,7 +49,7 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
     public void Fail(AuditEntry? entry, ServerCallContext context, object? request, Status status)
     {
         entry ??= status.StatusCode == StatusCode.PermissionDenied ? Describe(context, request, isKeyWrite: false) : Begin(context, request);
-        // The text of an unexpected error may quote a value.
+        // Do not record the message of an unexpected error, because it may quote a value.
         if (entry is not null)
             _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
     }

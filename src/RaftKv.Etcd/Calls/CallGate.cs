@@ -125,7 +125,7 @@ internal sealed class CallGate(
 
     private Task AdmitAsync(ServerCallContext context)
     {
-        // At a deadline the gRPC library first sends this status, and only then cancels the call. The request may arrive in between.
+        // At the deadline, the gRPC library sends this status before it cancels the call. Reject a request that arrives between those two steps.
         if (context.Status.StatusCode == StatusCode.DeadlineExceeded)
             throw EtcdStatus.DeadlineExceeded.Error();
         if (NeedsLeader(context) && store.Leader is null)
@@ -144,7 +144,8 @@ internal sealed class CallGate(
 
     private async ValueTask<RpcException> FailAsync(Exception met, ServerCallContext context, CallRecorder measure)
     {
-        // The alarm blocks all members until it is disarmed. It is for the quota, not for one member's disk, which recovers automatically.
+        // Raise the NoSpace alarm only for the quota, because it blocks all members until it is disarmed. One member's full disk recovers
+        // automatically.
         if (met is RaftKvException { Error: RaftKvError.NoSpace, InnerException: not Storage.StorageFullException })
             await alarms.NoteFullAsync(context.CancellationToken).ConfigureAwait(false);
         RpcException told = Translate(met, context);

@@ -15,7 +15,7 @@ namespace RaftKv.Etcd.Calls;
 /// Serves small gRPC calls for keys straight from the HTTP request, because routing and the gRPC library cost more CPU time than the store does. A
 /// request that is large, compressed or malformed, or that must wait for memory, is left untouched for the library.
 /// </summary>
-/// <remarks>Interceptors and gRPC's own telemetry do not see these calls, so only <c>raftkv</c> uses this, and applications do not.</remarks>
+/// <remarks>Interceptors and gRPC's own telemetry do not see these calls, so only the <c>raftkv</c> server uses this class.</remarks>
 internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, CountedMarshallers marshallers, TimeProvider time)
 {
     private const string ContentType = "application/grpc";
@@ -23,7 +23,8 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
 
     private readonly Dictionary<string, TryStart> _calls = [];
 
-    // Consumes the body and starts the call, which then owns the deadline. Returns null, without touching either, if it cannot serve the call.
+    // Consumes the body and starts the call, which then owns the deadline. Returns null, and leaves the body and the deadline untouched, if the call
+    // cannot be served.
     private delegate Task? TryStart(HttpContext http, ReadOnlySequence<byte> body, CallDeadline deadline);
 
     /// <summary>Adds a unary call if it belongs to the KV service. Other calls are too rare to benefit.</summary>
@@ -105,7 +106,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
             return deadline.TryHandOver() ? next(http) : Task.CompletedTask;
     }
 
-    // The length of the first message with its prefix, or -1 unless it is known to be small and not compressed.
+    // Returns the length of the first message, including its prefix. Returns -1 if the message is large or compressed, or the prefix is incomplete.
     private static long SmallLength(ReadOnlySequence<byte> body)
     {
         SequenceReader<byte> prefix = new(body);
@@ -122,7 +123,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         }
         catch (InvalidProtocolBufferException)
         {
-            // The library parses it again, and reports the error.
+            // Leave a malformed request to the gRPC library, which parses it again and reports the error.
             return null;
         }
     }
@@ -139,7 +140,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         try
         {
             TResponse message = await gate.RunAsync(new DirectContext(http, path, end, deadline.CallToken), request, call).ConfigureAwait(false);
-            // A large range has written its response itself.
+            // A large range writes its response directly, so there may be nothing left to write.
             if (!response.HasStarted)
             {
                 await response.StartAsync(CancellationToken.None).ConfigureAwait(false);
@@ -172,7 +173,7 @@ internal sealed class DirectCalls(CallGate gate, RequestAdmission admission, Cou
         marshallers.Write(message, size, body);
     }
 
-    // As gRPC over HTTP/2 specifies for Status-Message.
+    // Percent-encodes a status message, as the gRPC over HTTP/2 specification requires for Status-Message.
     private static string PercentEncode(string text)
     {
         StringBuilder encoded = new(text.Length);

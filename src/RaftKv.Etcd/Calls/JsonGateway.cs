@@ -17,7 +17,8 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
 {
     private const int MessageSlack = 512 * 1024;
 
-    // etcd accepts only POST, but many examples use these methods. No other GET is allowed, because a link or an image in a web page could send it.
+    // Other HTTP methods that are accepted. etcd accepts only POST, but many examples use these. No other GET is allowed, because a link or an image
+    // in a web page could send it.
     private static readonly (string Method, string Path)[] Tolerated =
         [("PUT", "kv/put"), ("GET", "kv/range"), ("DELETE", "kv/delete"), ("DELETE", "kv/deleterange")];
 
@@ -38,7 +39,7 @@ internal sealed class JsonGateway(CallGate gate, RequestAdmission admission, IOp
             TRequest request = await reader.MoveNext(context.CancellationToken).ConfigureAwait(false) ? reader.Current : new TRequest();
             TResponse response = await gate.RunAsync(context, request, call).ConfigureAwait(false);
             held?.Dispose();
-            // A large range has written its response itself.
+            // A large range writes its response directly, so there may be nothing left to write.
             if (http.Response.HasStarted)
                 return;
             byte[] answer = Encoding.UTF8.GetBytes(JsonMessages.Write(response));

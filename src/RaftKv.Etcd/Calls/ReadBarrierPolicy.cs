@@ -16,14 +16,14 @@ internal static class ReadBarrierPolicy
     /// <param name="checksUsers">Whether authentication is on.</param>
     public static bool IsNeeded(object request, bool checksUsers) => request switch
     {
-        // After the barrier, a single key is read on the calling thread, which saves a hop to one of the store's read threads.
+        // A single key also uses the barrier. It can then be read on the calling thread, which saves a hop to one of the store's read threads.
         RangeRequest range => !range.Serializable && (checksUsers || range.RangeEnd.IsEmpty),
         PutRequest => checksUsers,
         TxnRequest transaction => checksUsers && !IsSerializable(transaction),
         MemberListRequest list => list.Linearizable,
         MemberAddRequest or MemberRemoveRequest or MemberUpdateRequest or MemberPromoteRequest or AuthenticateRequest or AuthStatusRequest
             or AuthUserGetRequest or AuthUserListRequest or AuthRoleGetRequest or AuthRoleListRequest => true,
-        // Operators need these most when there is no leader.
+        // These need no barrier, because operators need them most when there is no leader.
         StatusRequest or HashRequest or HashKVRequest or DefragmentRequest or FactsRequest or Grpc.Health.V1.HealthCheckRequest => false,
         _ => checksUsers,
     };

@@ -7,16 +7,16 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Elections;
 
 /// <summary>
-/// The keys by which clients of etcd contend for a lock or for leadership: one under a common name for each, named by its lease. Whose key is
-/// the oldest has it. Other keys under the name are data, and hold nobody up.
+/// Manages the keys with which etcd clients compete for a lock or for leadership. Each contender has one key under a common name, and that key ends
+/// in its lease ID. The contender with the oldest key is the holder. Other keys under the name are ordinary data, and block nobody.
 /// </summary>
 internal sealed class ElectionKeys(KeyValueStore store)
 {
     private static readonly TimeSpan OwnLeaseTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>Puts a contender's key, unless it is there.</summary>
-    /// <param name="name">The common name.</param>
-    /// <param name="lease">With what the key ends; 0 for a lease of a minute that nobody keeps alive.</param>
+    /// <summary>Creates a contender's key, unless it exists.</summary>
+    /// <param name="name">The name of the lock or election.</param>
+    /// <param name="lease">The lease to attach the key to. 0 grants a one-minute lease that is never renewed.</param>
     /// <param name="value">The key's value.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<Contender> EnterAsync(
@@ -35,7 +35,9 @@ internal sealed class ElectionKeys(KeyValueStore store)
         return new Contender(name, key, lease, before?.CreateRevision ?? result.Revision, result.Revision, before);
     }
 
-    /// <summary>Waits until no older key is there. Watches one key only, so that a release wakes one contender.</summary>
+    /// <summary>
+    /// Waits until no older contender remains. It watches only the preceding contender's key, so that a release wakes only one contender.
+    /// </summary>
     public async Task WaitAsync(Contender contender, CancellationToken cancellationToken)
     {
         while (true)
@@ -50,14 +52,14 @@ internal sealed class ElectionKeys(KeyValueStore store)
         }
     }
 
-    /// <summary>Who has it; null when nobody has.</summary>
+    /// <summary>Finds the holder's key, which is null if there is no contender.</summary>
     public Task<(KeyValue? Holder, long Revision)> FindHolderAsync(ReadOnlyMemory<byte> name, CancellationToken cancellationToken) =>
         FindAsync(name, before: null, cancellationToken);
 
-    /// <summary>The keys under a name.</summary>
+    /// <summary>Returns the range of keys under a name.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    // The contender that entered last before a revision; without a revision, the one that entered first.
+    // Finds the newest contender that was created before the given revision. If no revision is given, finds the oldest contender.
     private async Task<(KeyValue? Contender, long Revision)> FindAsync(ReadOnlyMemory<byte> name, long? before, CancellationToken cancellationToken)
     {
         while (true)
@@ -65,7 +67,7 @@ internal sealed class ElectionKeys(KeyValueStore store)
             RangeResult found = await ReadAsync(limit: 1).ConfigureAwait(false);
             if (found.Items is not [var first] || ContenderKey.Is(first))
                 return (found.Items is [var contender] ? contender : null, found.Revision);
-            // Data lies among the contenders, and may be large: its values stay where they are.
+            // The key is ordinary data. List all keys to find a contender, but without their values, which may be large.
             found = await ReadAsync(limit: 0).ConfigureAwait(false);
             if (found.Items.FirstOrDefault(ContenderKey.Is) is not { } key)
                 return (null, found.Revision);
@@ -87,7 +89,7 @@ internal sealed class ElectionKeys(KeyValueStore store)
             cancellationToken);
     }
 
-    // As Go writes signed numbers.
+    // Formats a lease ID as Go does: a negative number gets a minus sign instead of two's complement.
     private static string Hexadecimal(long lease) =>
         lease < 0 ? "-" + unchecked((ulong)-lease).ToString("x", CultureInfo.InvariantCulture) : lease.ToString("x", CultureInfo.InvariantCulture);
 }

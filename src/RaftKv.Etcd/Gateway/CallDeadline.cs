@@ -81,7 +81,7 @@ internal readonly struct CallDeadline : IDisposable
         _source?.Dispose();
     }
 
-    // The same response as the gRPC library's.
+    // Ends the call with the same response that the gRPC library sends when a deadline is exceeded.
     private void Exceed()
     {
         HttpResponse response = _http.Response;

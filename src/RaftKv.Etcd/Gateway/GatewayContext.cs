@@ -12,7 +12,7 @@ internal sealed class GatewayContext(HttpContext http, string method, DateTime d
 
     private const string MetadataPrefix = "Grpc-Metadata-";
 
-    // Timers support no longer delay. A longer timeout is treated as no timeout.
+    // The longest delay that timers support. A longer timeout is treated as no timeout.
     private static readonly TimeSpan TimeoutMax = TimeSpan.FromDays(49);
 
     /// <summary>The call's HTTP request.</summary>

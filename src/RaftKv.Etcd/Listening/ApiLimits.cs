@@ -9,9 +9,9 @@ namespace RaftKv.Etcd.Listening;
 
 /// <summary>Lifts the limits of Kestrel that would block or disconnect etcd's clients, on the API's ports only.</summary>
 /// <remarks>
-/// Kestrel has one set of limits for all endpoints, and a request can override only some of them. So if the application has endpoints of its own,
-/// the HTTP handler of each API port gets a private copy of the server's options. That takes reflection. If it fails, the application's limits apply
-/// everywhere. Only <c>ListenEtcd</c> does this; a server of the API's own just calls <see cref="Lift"/>.
+/// Kestrel has one set of limits for all endpoints, and a request can override only some of them. So if the application has endpoints of its own, the
+/// HTTP handler of each API port gets a private copy of the server's options. This needs reflection. If the reflection fails, the application's
+/// limits apply everywhere. Only <c>ListenEtcd</c> does this; a dedicated API server just calls <see cref="Lift"/>.
 /// </remarks>
 internal sealed class ApiLimits(RequestAdmission? admission, ILogger<ApiLimits> logger)
 {

@@ -43,7 +43,8 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
         SharedPortFactory ports = services.GetRequiredService<SharedPortFactory>();
         kestrel.Listen(ports.Add(address, PortProtocol.Http1), listen =>
         {
-            // This endpoint also receives the TLS connections. If the application's defaults accept them, they negotiate the protocol.
+            // This endpoint also receives the TLS connections. If the application's endpoint defaults enable TLS, those connections negotiate
+            // HTTP/1.1 or HTTP/2.
             bool isSecure = HasDefaultTls(listen);
             listen.Protocols = isSecure ? HttpProtocols.Http1AndHttp2 : HttpProtocols.Http1;
             if (isSecure)
@@ -90,7 +91,8 @@ internal sealed class ApiPorts(KestrelServerOptions kestrel, IServiceProvider se
             await next(connection).ConfigureAwait(false);
     }
 
-    // The TLS counterpart of HoldAsync: offer only HTTP/1.1 until the member can serve. Probes would choose HTTP/2 and be held too.
+    // The TLS counterpart of HoldAsync: offers only HTTP/1.1 until the member can serve. Delaying HTTP/2 instead would block probes, which choose it
+    // too.
     private static SslServerAuthenticationOptions Offer(SslServerAuthenticationOptions options, IServiceProvider services)
     {
         if (services.GetService<MemberPublication>() is { HoldsCalls: true })

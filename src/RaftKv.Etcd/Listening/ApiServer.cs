@@ -16,8 +16,8 @@ namespace RaftKv.Etcd.Listening;
 internal sealed record ApiAddress(EndPoint EndPoint, EtcdTls? Tls);
 
 /// <summary>
-/// A second Kestrel server in an application, only for the API. Kestrel has one set of limits and addresses per server, so this is how the API gets
-/// its own with public members alone. Requests use the application's services.
+/// A second Kestrel server in an application, only for the API. Kestrel has one set of limits and addresses per server, so a second server gives the
+/// API its own without using Kestrel's private members. Requests use the application's services.
 /// </summary>
 internal sealed class ApiServer(IServiceProvider services, Action<IEndpointRouteBuilder> map) : IHostedService, IDisposable
 {

@@ -102,7 +102,8 @@ internal sealed class AuthorityRepairReader(PipeReader inner) : PipeReader
                 // Hold back a HEADERS frame until it is complete.
                 if (buffer.Length - _seen - FrameHeaderBytes < length)
                     return;
-                // Later requests refer to the first one's host by index, but repeat it once HPACK has evicted it. So keep repairing.
+                // Keep repairing after the first request. Later requests refer to its host by index, but send the host again once HPACK has evicted
+                // it.
                 _isMending |= Mend(buffer.Slice(_seen + FrameHeaderBytes, length), header[4]);
                 _isOver = !_isMending;
             }

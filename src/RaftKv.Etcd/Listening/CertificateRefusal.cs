@@ -9,8 +9,8 @@ namespace RaftKv.Etcd.Listening;
 /// <summary>Tells a client why its certificate was rejected. The connection never reaches Kestrel's HTTP handler.</summary>
 /// <remarks>
 /// .NET validates a certificate after the handshake, and sends no TLS alert on Linux. So the reason is sent as the response to the client's first
-/// request. A gRPC client that first waits for the server's SETTINGS frame gets nothing. Otherwise it would consider this member healthy, and send it
-/// calls that other members could serve.
+/// request. A gRPC client that first waits for the server's SETTINGS frame gets no response, because it would then consider this member healthy, and
+/// send it calls that other members could serve.
 /// </remarks>
 internal sealed class CertificateRefusal
 {

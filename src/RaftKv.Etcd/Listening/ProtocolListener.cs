@@ -9,7 +9,7 @@ internal sealed class ProtocolListener(SharedPort port) : IConnectionListener
 {
     private const int WaitingMax = 512;
 
-    // When the queue is full, SharedPort waits to hand over more. Kestrel drains it as fast as it can.
+    // When the queue is full, SharedPort waits before it adds more connections. Kestrel drains the queue as fast as it can.
     private readonly Channel<ConnectionContext> _sorted = Channel.CreateBounded<ConnectionContext>(WaitingMax);
 
     public EndPoint EndPoint => port.Address;

@@ -43,7 +43,7 @@ internal sealed class MemberAlarms(KeyValueStore store, MemberRegistry members)
         }
         catch (Exception e) when (e is RaftKvException or OperationCanceledException)
         {
-            // The client needs the original error, not this one. The leader checks every second and raises the alarm then.
+            // Ignore this error, because the client needs the original one. The leader checks the space every second, and raises the alarm then.
         }
     }
 

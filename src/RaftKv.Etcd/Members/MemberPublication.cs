@@ -19,7 +19,7 @@ internal sealed class MemberPublication(
     public Task Serving => _serving.Task;
 
     /// <summary>
-    /// Whether calls must wait for <see cref="Serving"/>. Without <c>WaitsForCluster</c> they need not, because the ports open only afterwards.
+    /// Whether calls must wait for <see cref="Serving"/>. Without <c>WaitsForCluster</c> calls never wait, because the ports open only after startup.
     /// </summary>
     public bool HoldsCalls => options.Value.WaitsForCluster && !Serving.IsCompletedSuccessfully;
 

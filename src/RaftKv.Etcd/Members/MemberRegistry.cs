@@ -138,7 +138,7 @@ internal sealed class MemberRegistry
         },
         cancellationToken);
 
-    // The other members get no name, so they appear as unstarted until they publish one.
+    // Describes an initial member. Members other than this one get no name, so they appear as unstarted until they publish their names.
     private Member Founding(EtcdMember member)
     {
         Member founding = new() { ID = member.Id, PeerURLs = { member.PeerUrls } };

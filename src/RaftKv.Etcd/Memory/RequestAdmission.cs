@@ -25,16 +25,17 @@ internal sealed class RequestAdmission
 {
     private const int GrpcHeaderBytes = 5;
 
-    // A request exists four times: in the connection's buffers, as a message, as a command, and as garbage. JSON adds several UTF-16 copies.
+    // A request takes four times its size in memory: in the connection's buffers, as a message, as a command, and as garbage. JSON adds several
+    // UTF-16 copies.
     private const int GrpcCopies = 4;
     private const int JsonCopies = 12;
 
     // The fixed overhead of a call in Kestrel, gRPC and the store.
     private const int CallBytes = 8 * 1024;
 
-    // The requests that three members admit must together fit in the leader's memory for unwritten entries. Otherwise writes are resent and the log
-    // is read back from disk, which lowers throughput. This factor applies only to the first 64 KiB of a request, so that several large requests can
-    // still be in flight.
+    // An extra cost factor. The requests that three members admit must together fit in the leader's memory for unwritten entries. Otherwise writes
+    // are resent and the log is read back from disk, which lowers throughput. This factor applies only to the first 64 KiB of a request, so that
+    // several large requests can still be in flight.
     private const int LeaderCopies = 8;
 
     private const int WindowBytesMin = 64 * 1024;
@@ -150,7 +151,7 @@ internal sealed class RequestAdmission
         }
     }
 
-    // Avoids exceptions. Under overload most calls end here, and their CPU time is lost to the calls that are served.
+    // Rejects a call without throwing. Under overload most calls end here, and exceptions would take CPU time from the calls that are served.
     private async ValueTask RefuseAsync(HttpContext http, long bytes, CancellationToken cancellationToken)
     {
         // Drain a body that fits in the window, since the client is sending it anyway. If the response precedes the end of the request, Kestrel keeps

@@ -14,7 +14,7 @@ namespace RaftKv.Etcd.Memory;
 /// </remarks>
 internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
 {
-    // A response exists twice: as key-value pairs and in the connection's buffers. JSON adds several UTF-16 copies.
+    // A response takes twice its size in memory: as key-value pairs and in the connection's buffers. JSON adds several UTF-16 copies.
     private const int GrpcCopies = 2;
     private const int JsonCopies = 10;
 
@@ -65,8 +65,8 @@ internal sealed class ResponseMemory(KeyValueStore store, TimeProvider time)
         Pool.ReserveAsync(Cost(context, bytes), CallMemory.Patience(context.Http()), context.CancellationToken);
 
     /// <summary>
-    /// If memory is limited, makes snapshots and hashes run one at a time, in a second pool as large as the one for responses. Otherwise returns null
-    /// immediately.
+    /// If memory is limited, makes snapshots and hashes run one at a time, by reserving all of a second pool that has the size of the response pool.
+    /// Otherwise returns null immediately.
     /// </summary>
     /// <exception cref="RpcException">The wait timed out.</exception>
     public async ValueTask<Reservation?> ReserveSortingAsync(ServerCallContext context) => _sorting is null

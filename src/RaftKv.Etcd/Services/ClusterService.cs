@@ -115,7 +115,7 @@ internal sealed class ClusterService(
         }
     }
 
-    // The started voters that remain must form a quorum of the remaining voters.
+    // Checks that the started voters still form a quorum after the given member is removed.
     private void RequireMajorityWithout(ulong id)
     {
         Member[] left = [.. members.List().Where(member => member.ID != id && !member.IsLearner)];

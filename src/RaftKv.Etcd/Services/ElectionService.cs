@@ -31,7 +31,7 @@ internal sealed class ElectionService(KeyValueStore store, ElectionKeys contende
         }
         catch (Exception)
         {
-            // A candidate that gave up must not be elected later.
+            // Delete the key, so that a candidate that gave up is not elected later.
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }

@@ -15,7 +15,7 @@ namespace RaftKv.Etcd.Services;
 internal sealed class KvService(
     KeyValueStore store, Headers headers, ResponseMemory memory, EtcdMetrics metrics, IOptions<EtcdApiOptions> api, TimeProvider time) : KV.KVBase
 {
-    // A larger range is read again and streamed, so this bounds the wasted read.
+    // The largest range that is sent in one piece. A larger range is read again and streamed, so this bounds the wasted read.
     private const int WholeBytesMax = 128 * 1024;
 
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
@@ -52,7 +52,7 @@ internal sealed class KvService(
 
         async Task SendAsync(RangeResponse chunk)
         {
-            // One pair may be larger than a chunk.
+            // Adjust the reservation, because a single pair may be larger than a chunk.
             held.Resize(ResponseMemory.Cost(context, Math.Max(RangeChunks.ChunkBytes, chunk.Kvs.Sum(pair => pair.Key.Length + pair.Value.Length))));
             held.AwaitClient(context.Http().Abort);
             await responseStream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk }, context.CancellationToken).ConfigureAwait(false);

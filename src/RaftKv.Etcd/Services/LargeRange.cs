@@ -109,8 +109,8 @@ internal sealed class LargeRange(RangeReader reader, ResponseHeader header, bool
         }
     }
 
-    // Write the part into one span. The body's own blocks are 4 KB, and their overhead exceeds the cost of copying. An oversized part uses those
-    // blocks anyway, because a large buffer would stay in a pool.
+    // Writes the part into one span, because the overhead of the response body's 4 KB blocks exceeds the cost of a copy. An oversized part is written
+    // to those blocks anyway, because a large buffer would stay allocated in a pool.
     private void Write(RangeResponse part)
     {
         int bytes = part.CalculateSize();

@@ -67,7 +67,7 @@ internal sealed class LeaseService(KeyValueStore store, Headers headers, Endless
         return response;
     }
 
-    // etcd always lists the member's local leases. Without a leader, this falls back to the same.
+    // Without a leader, falls back to this member's local leases, which is what etcd always lists.
     private async ValueTask<IReadOnlyList<long>> ListAsync(CancellationToken cancellationToken)
     {
         if (store.Leader is not null)

@@ -19,7 +19,7 @@ internal sealed class LockService(KeyValueStore store, ElectionKeys contenders, 
         }
         catch (Exception)
         {
-            // A waiter that gave up must not get the lock later.
+            // Delete the key, so that a waiter that gave up does not get the lock later.
             await store.DeleteAsync(KeyRange.Single(contender.Key)).ConfigureAwait(false);
             throw;
         }

@@ -16,7 +16,7 @@ internal sealed class RangeChunks(KeyValueStore store, Func<RangeResponse, Task>
     /// <summary>A chunk is sent when it reaches this size.</summary>
     public const int ChunkBytes = 256 * 1024;
 
-    // The page is small, because each pair can be as large as a request.
+    // Read only a few pairs at a time, because each pair can be as large as a request.
     private const int PairsAtOnce = 16;
 
     private static readonly Status Sorted = new(StatusCode.Unimplemented, "RangeStream does not support custom sort orders");

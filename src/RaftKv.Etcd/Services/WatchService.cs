@@ -48,8 +48,8 @@ internal sealed class WatchService(
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(false);
     }
 
-    // Sends periodic progress to RaftKv's client. It resumes an idle watch from the last reported revision, which could otherwise be compacted by
-    // then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
+    // Sends periodic progress to RaftKv's client. That client resumes an idle watch from the last reported revision, which could otherwise be
+    // compacted by then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
     private async Task ReportAllAsync(WatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
         using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);

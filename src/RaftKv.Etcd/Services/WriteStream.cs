@@ -20,7 +20,7 @@ internal sealed class WriteStream(
 {
     private const int UnansweredMax = 4096;
 
-    // A write exists as bytes, as a message, as a command and as a proposal to the leader. The objects that wait for it add to that.
+    // A write's memory as a multiple of its size. It exists as bytes, a message, a command and a proposal, and the objects that await it add more.
     private const int Copies = 12;
     private const int WriteBytes = 1024;
 
@@ -77,7 +77,7 @@ internal sealed class WriteStream(
         Reservation? held = null;
         try
         {
-            // A single small batch skips the pool, so that it does not queue behind large requests. A small unary call does not either.
+            // A single small batch skips the pool, so that it does not queue behind large requests. Small unary calls skip the pool too.
             if (cost > CallMemory.SmallBytes || Volatile.Read(ref _running) > 1)
                 held = await memory.ReserveAsync(cost, CallMemory.Patience(timeout), ending).ConfigureAwait(false);
         }

@@ -25,7 +25,7 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
 {
     private const int VersionsPerLook = 1024;
 
-    // The C allocator returns blocks larger than 32 MiB to the system as soon as they are freed.
+    // The size of a sort buffer. The C allocator returns blocks larger than 32 MiB to the system as soon as they are freed.
     private const int PartBytes = 40 << 20;
 
     private readonly AuthData _users = AuthStore.Read(image.GetRecord(AuthStore.RecordName)?.Value ?? default);
@@ -98,8 +98,8 @@ internal sealed class StoreContent(StoreImage image, string folder, Cancellation
             image.ReadVersions(Into(new KeyWriter(writer)));
     }
 
-    // A snapshot must also work when the disk has no room for the temporary file. The fallback looks up each version in revision order, which is
-    // slow.
+    // Sorts the versions. If the disk has no room for the temporary file, the snapshot must still work, so it falls back to looking up each version
+    // in revision order, which is slow.
     private void Sort()
     {
         VersionSorter sorter = sortBytesMax is { } most ? VersionSorter.OnDisk(folder, Math.Min(PartBytes, most / 4)) : new(folder, PartBytes);

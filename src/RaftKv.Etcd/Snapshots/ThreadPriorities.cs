@@ -5,8 +5,8 @@ namespace RaftKv.Etcd.Snapshots;
 /// <summary>Lowers the priority of long background work, so that client requests run first.</summary>
 internal static partial class ThreadPriorities
 {
-    // Gives about a third of a normal thread's CPU share under contention. A lower priority would delay threads that wait for a page this thread
-    // loads.
+    // Gives about a third of a normal thread's CPU share under contention. A still lower priority would delay the threads that wait for this thread
+    // to load a page.
     private const int Niceness = 5;
 
     /// <summary>Permanently lowers the priority of the calling thread. Do not call it on a thread pool thread.</summary>

@@ -43,7 +43,7 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
             load.Pass(at);
     }
 
-    // Returns false if nothing was passed to the load. The caller must then record the entry's position.
+    // Returns false if nothing was passed to the StoreLoad. The caller must then record the entry's position.
     private bool TryRun(LogPosition at, InternalRaftRequest request)
     {
         if (_judge.Refuses(request))
@@ -69,7 +69,7 @@ internal sealed class LogReplay(EtcdDirectory source, StoreLoad load, TimeSpan l
         }
     }
 
-    // The load has recorded the entry's position, whether or not the entry changed anything.
+    // Ignores a result and returns true: the StoreLoad has recorded the entry's position, whether or not the entry changed anything.
     private static bool Ran(bool _) => true;
 
     private bool TryGrant(LogPosition at, LeaseGrantRequest grant)

@@ -44,7 +44,7 @@ internal sealed class PeerProbe(MemberRegistry members, EtcdMetrics metrics, Tim
         }
         catch (Exception e) when (!stopping.IsCancellationRequested && e is SocketException or OperationCanceledException)
         {
-            // Other metrics report an unreachable member.
+            // Ignore the failure, because other metrics report an unreachable member.
         }
     }
 }

@@ -41,7 +41,7 @@ internal sealed class ServerMetrics : IDisposable
         Label("etcd_server_id", "server_id", () => PeerMetrics.NameOf(members.Self));
         _listener.InstrumentPublished = (instrument, listener) =>
         {
-            // Other stores may run in the same process.
+            // Listen only to this store's instruments, because other stores may run in the same process.
             if (instrument.Meter.Name is "RaftKv" or "RaftKv.Node" && _followed.TryGetValue(instrument.Name, out Action<double, string, long>? follow)
                 && instrument.Meter.Tags?.Any(tag => tag.Key == "raftkv.node" && Equals(tag.Value, node)) == true)
                 listener.EnableMeasurementEvents(instrument, follow);
@@ -73,7 +73,7 @@ internal sealed class ServerMetrics : IDisposable
         }
         catch (RaftKvException)
         {
-            // The other metrics are needed most when the store cannot be read.
+            // Continue without the key count, because the other metrics are needed most when the store cannot be read.
             _keys.Set(double.NaN);
         }
     }

@@ -15,7 +15,7 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
 {
     private const string Bearer = "Bearer ";
 
-    // The user of an open stream, as it was when the stream was admitted. It replaces the credentials of the call.
+    // The user who opened a stream, captured when the stream was admitted. Checks use it instead of the call's credentials.
     private User? _pinned;
 
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>

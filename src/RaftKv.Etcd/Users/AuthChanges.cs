@@ -120,7 +120,7 @@ internal static class AuthChanges
 
     private static User Find(AuthData data, string name) => AuthStore.FindUser(data, name) ?? throw EtcdStatus.UserNotFound.Error();
 
-    // Without root, nobody could disable authentication again.
+    // Protects root while authentication is enabled. Without root, nobody could disable authentication again.
     private static void RequireNotRoot(AuthData data, string name)
     {
         if (data.Enabled && name == AuthStore.Root)

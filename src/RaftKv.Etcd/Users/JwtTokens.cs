@@ -10,8 +10,8 @@ namespace RaftKv.Etcd.Users;
 /// <summary>JSON Web Tokens with etcd's claims: the user name, the auth revision and the expiry time.</summary>
 /// <remarks>
 /// Microsoft.IdentityModel.JsonWebTokens is not used. It supports native AOT, but it rejects HS secrets shorter than the hash, which etcd clusters
-/// use. It also lacks EdDSA, and would leave the claims to us. This class only splits the token, and .NET does all cryptography
-/// (<see cref="JwtSigner"/>). Tests give the same tokens to etcd.
+/// use. It also lacks EdDSA, and the claims would still need custom checks. This class only splits the token, and .NET does all cryptography
+/// (<see cref="JwtSigner"/>). Tests check the same tokens against etcd.
 /// </remarks>
 internal sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokens
 {

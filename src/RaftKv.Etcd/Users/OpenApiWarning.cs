@@ -26,7 +26,7 @@ internal sealed class OpenApiWarning(
         {
             try
             {
-                // A lagging member may not know yet that authentication is enabled.
+                // Catch up first, because a lagging member may not know yet that authentication is enabled.
                 await store.ReadBarrierAsync(stoppingToken).ConfigureAwait(false);
                 if (!users.Current.Enabled)
                     ApiLog.Open(logger);

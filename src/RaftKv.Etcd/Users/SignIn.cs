@@ -32,7 +32,7 @@ internal sealed class SignIn(AuthStore auth, ITokens tokens)
         }
         catch (Exception e) when (e is BCrypt.Net.SaltParseException or ArgumentException or FormatException or IndexOutOfRangeException)
         {
-            // A client may store any bytes as hashedPassword. As in etcd, no password matches what is not a bcrypt hash.
+            // A client may store any bytes as hashedPassword. As in etcd, no password matches if they are not a bcrypt hash.
             return false;
         }
     }

@@ -7,8 +7,8 @@ using RaftKv.Watch;
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>
-/// Reserves memory for the events that a watch stream sends in one turn. If there is none for a large batch, the batch is put back and read again
-/// later.
+/// Reserves memory for the events that a watch stream sends in one turn of its send loop. If there is not enough memory for a large batch, the batch
+/// is put back and read again later.
 /// </summary>
 internal sealed class WatchMemory(ResponseMemory memory, ServerCallContext context)
 {

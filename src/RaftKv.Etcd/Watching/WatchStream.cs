@@ -119,7 +119,7 @@ internal sealed class WatchStream(
         memory.TryRead(_watches, out WatchNews? next);
         for (int count = 1; next is { } news; count++)
         {
-            // The check follows the read, so no event that was written after a permission was withdrawn is sent.
+            // Check the permission after reading, so that an event written after the permission was revoked is never sent.
             WatchTraits traits = _traits[news.Id];
             string? denial = traits.Permission.FindDenial();
             if (denial is not null)
@@ -127,7 +127,8 @@ internal sealed class WatchStream(
             // Read one ahead, because the last write must flush.
             next = null;
             bool isLast = count == NewsPerTurn || !memory.TryRead(_watches, out next);
-            // A client that logs in again resumes from its last progress. Without this one, an idle watch might resume from a compacted revision.
+            // Report progress before canceling. A client that logs in again resumes from its last progress, which for an idle watch may be compacted
+            // by now.
             if (denial is not null && news.Batch?.Events is [var first, ..])
                 await WriteAsync(new() { Header = Header(first.Revision - 1), WatchId = news.Id }, false, cancellationToken).ConfigureAwait(false);
             if (denial is not null || news.Batch is not { } batch)

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>A sorted run in the temporary file. Its heads come first, followed by the records in the same order.</summary>
+/// <summary>A sorted run in the temporary file. Its heads (the sort keys) come first, followed by the records in the same order.</summary>
 /// <param name="heads">Reads the heads.</param>
 /// <param name="records">Reads the records. Null in the measuring pass.</param>
 /// <param name="count">The number of versions.</param>

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftKv.EtcdFiles.Sorting;
 
-/// <summary>The buffer of one sort run. Records grow from the start and heads grow from the end, until they meet.</summary>
+/// <summary>The buffer of one sort run. Records grow from the start and heads (the sort keys) grow from the end, until they meet.</summary>
 /// <param name="bytes">The capacity. A version that exceeds it gets a run of its own.</param>
 internal sealed class PartMemory(int bytes) : IDisposable
 {

@@ -5,7 +5,8 @@ namespace RaftKv.EtcdFiles.Sorting;
 
 /// <summary>
 /// An external merge sort for key versions. It receives them from a <see cref="KeyWriter"/> in any order, and returns them in revision order without
-/// duplicates. Sorted runs stay in memory while all sorters together use at most a quarter of it. Further runs go to a temporary file.
+/// duplicates. Sorted runs stay in memory while all sorters together use at most a quarter of the machine's memory. Further runs go to a temporary
+/// file.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class VersionSorter : IEntryTarget, IDisposable
@@ -121,7 +122,7 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
         return new PriorityQueue<SortedPart, VersionHead>(parts.Where(part => part.MoveNext()).Select(part => (part, part.Head)));
     }
 
-    // A new thread inherits the caller's priority, which a thread pool thread would not.
+    // Sorts the run on a new thread, because a new thread inherits the caller's priority, which a thread pool thread would not.
     private void EndPart()
     {
         _sorting.GetAwaiter().GetResult();

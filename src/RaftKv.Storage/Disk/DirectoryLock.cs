@@ -16,7 +16,7 @@ internal sealed class DirectoryLock : IDisposable
 {
     private const string FileName = DirectoryEntries.Lock;
 
-    // On Windows a virus scanner that reads the file looks like a holder of the lock, but only for a moment.
+    // How long to retry on Windows, where a virus scanner that reads the file briefly looks like a holder of the lock.
     private static readonly TimeSpan ScannerWaitMax = TimeSpan.FromSeconds(1);
 
     // The directories locked by this process. Some network file systems lock per process instead of per handle, and would allow a second lock.

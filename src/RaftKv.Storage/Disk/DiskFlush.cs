@@ -55,7 +55,7 @@ internal static partial class DiskFlush
     {
         if (OperatingSystem.IsWindows())
             return FlushFileBuffers(file) != 0 ? 0 : Marshal.GetHRForLastWin32Error();
-        // On macOS, fsync does not flush the device's cache. Use it only if the file system does not support F_FULLFSYNC.
+        // On macOS, fsync does not flush the device's cache. So use fsync only if the file system does not support F_FULLFSYNC.
         if (OperatingSystem.IsMacOS()
             && Call(static handle => Control(handle, FullSyncDarwin), file) is not (Invalid or NoSuchControl or NotSupportedDarwin) and var error)
             return error;

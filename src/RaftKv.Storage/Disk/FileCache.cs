@@ -8,7 +8,9 @@ internal static partial class FileCache
 {
     private const int DontNeed = 4;
 
-    /// <summary>Asks Linux to evict a range, as far as it has been written to the device. It may decline, and other systems are not asked.</summary>
+    /// <summary>
+    /// Asks Linux to evict the part of a range that is already on the device. This is only a hint, and does nothing on other systems.
+    /// </summary>
     /// <param name="file">The file.</param>
     /// <param name="offset">The start of the range.</param>
     /// <param name="length">Its length, or 0 for the rest of the file.</param>

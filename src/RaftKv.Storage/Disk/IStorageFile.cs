@@ -40,8 +40,8 @@ public interface IStorageFile : IDisposable
     void SetLength(long length);
 
     /// <summary>
-    /// Starts writing a range back to the device, after the range of the previous call has been written. This shortens later flushes of this file and
-    /// of others, but guarantees nothing. Call it on the writing thread. By default, it does nothing.
+    /// Waits until the previous call's range has been written to the device, and then starts writing this range. This shortens later flushes of this
+    /// file and of others, but guarantees nothing. Call it on the writing thread. By default, it does nothing.
     /// </summary>
     /// <exception cref="StorageFailedException">This or an earlier write failed, and the file can no longer be used.</exception>
     void BeginWriteBack(long offset, long length)

@@ -110,7 +110,7 @@ public sealed class OsDirectory : IStorageDirectory
     /// <inheritdoc/>
     public void RenameNew(string from, string to)
     {
-        // If .NET's own existence check fails, it overwrites the target.
+        // Check here first, because .NET overwrites the target if its own existence check fails.
         if (Exists(to))
             throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: there is a file of that name.");
         Rename(from, to, replaces: false);
@@ -215,7 +215,8 @@ public sealed class OsDirectory : IStorageDirectory
         {
             const FileShare share = FileShare.ReadWrite | FileShare.Delete;
             long lengthMax = OperatingSystem.IsWindows() ? long.MaxValue : LibC.FileBytesMax();
-            // .NET would create the file with permissions for all users. If the file exists, the mode stays CreateNew, so the open still fails.
+            // Create the file through libc, because .NET would give all users access to it. If it already exists, the mode stays CreateNew, so the
+            // open fails.
             if (mode == FileMode.CreateNew && !OperatingSystem.IsWindows() && Look(path) is null)
             {
                 if (LibC.CreateEmpty(path) is not 0 and var refusal)

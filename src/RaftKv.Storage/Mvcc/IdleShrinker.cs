@@ -8,8 +8,9 @@ namespace RaftKv.Storage.Mvcc;
 /// does not need them. An idle store also receives no calls, so this class runs its own thread while there are surplus pages.
 /// </summary>
 /// <remarks>
-/// A busy store pays nothing. Pages move only if puts, at their recent rate, would need more than <see cref="PausesMin"/> pauses to fill the surplus.
-/// Moving stops as soon as the load returns. If the file does not shrink, for example because of an old reader, the pauses grow.
+/// This costs a busy store nothing. Pages move only if puts, at their recent rate, would need more than <see cref="PausesMin"/> of the thread's
+/// pauses to fill the surplus pages. Moving stops as soon as the load returns. If the file does not shrink, for example because of an old reader, the
+/// pauses grow.
 /// </remarks>
 internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDisposable
 {
@@ -19,7 +20,7 @@ internal sealed class IdleShrinker(MvccStore store, int pauseMilliseconds) : IDi
     // The first round moves pages into the space that puts freed. Each later round uses the space that the previous round freed.
     private const int RoundsMax = 4;
 
-    // A writer may have to wait for a slice. This many pages take under a millisecond if they are cached.
+    // The pages to move while the writer is blocked. Moving this many takes under a millisecond if they are cached.
     private const int PagesPerSlice = 64;
 
     private readonly object _turn = new();

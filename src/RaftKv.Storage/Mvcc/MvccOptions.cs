@@ -29,8 +29,8 @@ public sealed class MvccOptions
     public long CheckpointBytes { get; init; } = 64L << 20;
 
     /// <summary>
-    /// The total size of the leaf pages up to which each put updates its leaf directly. Default null, for five eighths of <see cref="CacheBytes"/>,
-    /// which is the limit for dirty pages.
+    /// While the leaf pages total at most this many bytes, each put updates its leaf directly. Default null, for five eighths of
+    /// <see cref="CacheBytes"/>, which is the limit for dirty pages.
     /// </summary>
     /// <remarks>
     /// In a larger store of format 4, overwrites are buffered outside their leaves, for up to a quarter of the keys, and merged in batches. This more
@@ -44,10 +44,10 @@ public sealed class MvccOptions
     /// MiB; 0 for none. A small store reserves only a little more than twice its size.
     /// </summary>
     /// <remarks>
-    /// With a reserve, the file grows in advance, by a sixteenth at a time, and a change is rejected immediately if there would be no space to
-    /// checkpoint it. Without a reserve, the checkpoint fails instead, and can be retried. The reserve must hold the pages copied by the deletions
-    /// between two checkpoints, and by one step of <see cref="MvccStore.Tidy"/>. If it is too small, deletions fail on a full disk unless you delete
-    /// less between checkpoints.
+    /// With a reserve, the file grows in advance, by a sixteenth at a time. A change is rejected immediately if there would be no space to checkpoint
+    /// it. Without a reserve, the checkpoint fails instead, and can be retried. The reserve must hold the pages copied by the deletions between two
+    /// checkpoints, and by one step of <see cref="MvccStore.Tidy"/>. If it is too small, deletions fail on a full disk unless you delete less between
+    /// checkpoints.
     /// </remarks>
     public long ReserveBytes { get; init; } = ReserveBytesDefault;
 

@@ -68,7 +68,7 @@ internal sealed class StorePages : IDisposable
     public bool IsClosed => _closed;
 
     /// <summary>
-    /// The newest snapshot of a long-running reader, or <see cref="ReaderSlot.Idle"/>. Writer only; updated when a transaction begins.
+    /// The newest snapshot that any long-running reader uses, or <see cref="ReaderSlot.Idle"/>. Writer only; updated when a transaction begins.
     /// </summary>
     public long LongestReader { get; private set; }
 
@@ -77,7 +77,7 @@ internal sealed class StorePages : IDisposable
     /// <summary>Notes a leaf that was filled sequentially and is unlikely to change. Writer only.</summary>
     public void LeaveFull(uint leaf) => Spiller.AddFull(leaf);
 
-    /// <summary>Writes pages out when too many have their only copy in memory. Writer only, between two changes.</summary>
+    /// <summary>Spills pages to the file if too many are dirty. Writer only, between two changes.</summary>
     public void MakeRoom() => Spiller.MakeRoom(CheckpointingTransaction);
 
     /// <summary>Reclaims pages and grows the file before a transaction begins.</summary>

@@ -13,7 +13,7 @@ internal static class TreeLimits
 
     private const int ValueRoom = 64;
 
-    /// <summary>The most a key and its value may take together in a cell.</summary>
+    /// <summary>The maximum combined size of a key and its value in a cell.</summary>
     public static int CellBytesMax(int pageSizeBytes) => (pageSizeBytes - NodePage.HeaderBytes) / 4 - NodePage.SlotBytes - 8;
 
     /// <summary>Returns the length of the longest key that is stored fully inline.</summary>

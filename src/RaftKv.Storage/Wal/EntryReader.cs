@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Wal;
 /// <summary>Reads entries from their segments and verifies their checksums. Nearby entries are combined into one read.</summary>
 internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, List<WalEntry> into)
 {
-    // Larger arrays go to the large object heap, which only a full GC frees.
+    // The maximum size of a combined read. Larger arrays go to the large object heap, which only a full GC frees.
     private const int PieceBytesMax = 80 << 10;
     private const int GapBytesMax = 4 << 10;
 

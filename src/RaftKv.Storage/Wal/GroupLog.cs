@@ -232,7 +232,7 @@ internal sealed class GroupLog(long group)
             return new EntryLocation(segment, (long)offset * RecordHeader.AlignmentBytes, length);
         }
 
-        /// <summary>A copy of some of the entries; none when the last index is before the first.</summary>
+        /// <summary>Copies a range of the entries. The copy is empty if the last index is before the first.</summary>
         public Extent Slice(long first, long last)
         {
             Extent slice = new(segment, first, neededFrom);

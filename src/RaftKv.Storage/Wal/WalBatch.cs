@@ -30,7 +30,7 @@ public sealed class WalBatch
     /// </param>
     public void SetState(long group, ReadOnlySpan<byte> state) => Add(RecordType.State, group, 0, 0, 0, state);
 
-    /// <summary>Adds an entry. At an index that exists it replaces that entry and all after it.</summary>
+    /// <summary>Adds an entry. If the index exists, the entry at that index and all later entries are replaced.</summary>
     /// <param name="group">The group, not negative.</param>
     /// <param name="index">Position in the group's log, from 1; at most one past the last, unless the group's log is empty.</param>
     /// <param name="tag">A 64-bit value of your choice, which <see cref="WriteAheadLog.Tag"/> returns without reading the disk.</param>
@@ -134,7 +134,7 @@ public sealed class WalBatch
         _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
     }
 
-    /// <summary>Whether a sample has all byte values about equally often, as encrypted and compressed bytes do.</summary>
+    /// <summary>Whether the byte values in a sample of the payload are about uniformly distributed, as in encrypted or compressed data.</summary>
     private static bool LooksRandom(ReadOnlySpan<byte> payload)
     {
         // Sample in runs. Single bytes would each load a cache line, and so touch nearly the whole payload.

@@ -10,10 +10,10 @@ public sealed class WalEntry(long index, long tag, byte kind, ReadOnlyMemory<byt
     /// <summary>Position in its group's log.</summary>
     public long Index { get; } = index;
 
-    /// <summary>The caller's 64 bits.</summary>
+    /// <summary>The 64-bit value that the entry was added with.</summary>
     public long Tag { get; } = tag;
 
-    /// <summary>The caller's byte.</summary>
+    /// <summary>The byte that the entry was added with.</summary>
     public byte Kind { get; } = kind;
 
     /// <summary>The bytes as they were added.</summary>

@@ -3,7 +3,9 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Backups;
 
-/// <summary>The backup environment of a simulated cluster: the target, the members' wall clocks, and the ledger of its true states.</summary>
+/// <summary>
+/// The backup environment of a simulated cluster: the target, the members' wall clocks, and the ledger of the states that the cluster really had.
+/// </summary>
 internal sealed class BackupSite
 {
     public const int Keep = 2;

@@ -5,9 +5,9 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Backups;
 
 /// <summary>
-/// Simulates the recovery after a cluster has lost all its disks. The restored cluster must work. It then meets faults that the main run cannot
-/// include, such as a rollback of its only directory to an older copy. Restore drills, wrong clocks, compactions and damage to the target are mixed
-/// in.
+/// Simulates the recovery after a cluster has lost all its disks. The restored cluster must work. It is then subjected to faults that the main run
+/// cannot include, such as a rollback of its only directory to an older copy. Restore drills, wrong clocks, compactions and damage to the target are
+/// mixed in.
 /// </summary>
 internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bool areObjectsSound) : IDisposable
 {
@@ -83,7 +83,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         Live.Save();
     }
 
-    // A restored cluster saves changes, and is lost before it has a full backup. The history that it came from must remain the one to restore.
+    // Loses a restored cluster after it has saved changes, but before its first full backup. A restore must then still choose the original history.
     private void LoseBeforeFirstFullBackup(RestorePoint point)
     {
         lost.Target.Fault = "interrupts";
@@ -190,7 +190,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         Live.Restart();
     }
 
-    // The leader must notice that a file needed for the newest state is missing, archived or truncated, and take a full backup.
+    // Removes, archives or truncates a file that the newest state needs. The leader must notice that, and take a full backup.
     private void Damage()
     {
         Live.Save();

@@ -33,7 +33,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         CheckNewest(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. Examine().Ranges.Where(range => range.History == own.History)];
         SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
-        // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as an interval.
+        // Require only a quarter of the window, because clocks may run twice as fast, and every failover counts as one backup interval.
         CheckWindow(share: 0.25);
         for (int sample = 0; sample < samples && ranges.Length > 0; sample++)
         {
@@ -113,7 +113,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 + $"but the cluster had [{had[^1].Leases}] and [{had[^1].Records} {had[^1].Settings}].");
             return;
         }
-        // After a restart, the leader cannot know that a record was changed and changed back between two files.
+        // Also accept the file's final records: a restarted leader cannot know that a record was changed and changed back between two files.
         Require(
             had.Any(state => state.Records == found.Records) || file.Ledger.States.Last(state => state.Index <= file.Index).Records == found.Records,
             $"{where} has records [{found.Records}], but the cluster had [{had[^1].Records}].");
@@ -173,7 +173,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
 
     private void CheckTime(RestoreOptions options, SavedFile[] files)
     {
-        // A wrong clock is detectable only between files whose times are correct.
+        // Check a restore by time only if the first and last files have correct times, because only then is a wrong clock detectable.
         SavedFile[] chain = [.. files.Where(IsRecorded)];
         if (Target.IsDamaged || chain.Length == 0 || !Array.TrueForAll([chain[0], chain[^1], files[0], files[^1]], file => file.IsClockRight))
             return;

@@ -43,7 +43,10 @@ internal sealed class RestoredCluster : IDisposable
 
     public BackupSite Site { get; }
 
-    /// <summary>Whether a real member would have a generated ID. A simulated one is always member 1, which is treated as predating Peers.</summary>
+    /// <summary>
+    /// Whether a real member would have a generated ID. A simulated member always has ID 1, which the store treats as a member from before the Peers
+    /// option existed.
+    /// </summary>
     public bool HasDrawnId { get; init; }
 
     public KeyValueStateMachine Machine => _machine!;
@@ -61,7 +64,7 @@ internal sealed class RestoredCluster : IDisposable
         SimulatedDisk disk = new(random.Fork("disk"));
         using (MvccStore store = point.Build(disk.Root.OpenDirectory("store"), new KeyValueStoreOptions(), StoreRecovery.RevisionBump, null))
         {
-            // A simulated member's log begins at its first entry.
+            // Reset the store's log position, because a simulated member's log begins at index 1.
             using (MvccWriteTransaction batch = store.BeginWrite())
                 batch.Commit(default);
             store.Checkpoint();

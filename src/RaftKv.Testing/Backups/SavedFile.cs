@@ -25,7 +25,7 @@ internal sealed class SavedFile
     /// <summary>The true time at which a member deleted it.</summary>
     public DateTimeOffset? DeletedAt { get; set; }
 
-    /// <summary>Whether a member has tried to delete it. The files that it needs may then be gone.</summary>
+    /// <summary>Whether a member has tried to delete it. The files that this file depends on may then be gone.</summary>
     public bool IsOutdated { get; set; }
 
     /// <summary>Whether the target refuses to delete it.</summary>

@@ -15,7 +15,7 @@ internal sealed class SimulatedKeys(string? mode)
 
     public static IReadOnlyList<string> Modes { get; } = ["encrypted", "enabling", "rotating"];
 
-    /// <summary>The keys that a restore is given.</summary>
+    /// <summary>The keys to use for a restore.</summary>
     public (string? Current, string? Previous) ForRestore => (mode is null ? null : First, mode == "rotating" ? Second : null);
 
     public (string? Current, string? Previous) ForNextProcess() =>
@@ -23,7 +23,7 @@ internal sealed class SimulatedKeys(string? mode)
 
     public BackupKeys Open() => new(ForRestore.Current, ForRestore.Previous);
 
-    /// <summary>Throws unless the newest state needs only the current key. An operator relies on that to retire the previous one.</summary>
+    /// <summary>Throws unless the newest state needs only the current key. An operator relies on that to retire the previous key.</summary>
     public void RequireOneKey(BackupState state, SimulatedTarget target)
     {
         if (mode is null || state is not { HasMixedKeys: false, Full: { } full, Last: { } last })

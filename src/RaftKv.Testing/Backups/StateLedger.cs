@@ -74,7 +74,7 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
         // Leases that expire together get one revision each.
         for (long revision = _states is [.., var last] ? last.Revision + 1 : view.Revision; revision < view.Revision; revision++)
         {
-            // A restore skips a billion revisions.
+            // Jump over the billion revisions that a restore skips.
             revision = Math.Max(revision, view.CompactedRevision);
             if (revision < view.Revision)
                 _states.Add(StoreState.Read(view, index, revision));

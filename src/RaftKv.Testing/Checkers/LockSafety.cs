@@ -71,7 +71,7 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
                     holders.Remove(hold.Key);
                 continue;
             }
-            // A late response proves nothing if another client has already asked to break that hold.
+            // Skip a late response if another client has already asked to break this hold, because the caller may no longer have the lock.
             StoreStep taken = Taken(call.Call)!;
             if (ending.Contains(taken.Text!))
                 continue;

@@ -51,7 +51,7 @@ internal sealed class SimulatedInode
     {
         if (source.IsEmpty)
             return;
-        // A write at an earlier offset means that the file is being reused. A write of zeros only erases, so it cannot reveal the gap.
+        // Perform the withheld write if the file is being reused, as a write at an earlier offset shows. A write of zeros cannot reveal the gap.
         if (_heldBack is { } lost && offset < lost.Offset)
             Surrender();
         _isFollowed |= _heldBack is not null && source.ContainsAnyExcept((byte)0);

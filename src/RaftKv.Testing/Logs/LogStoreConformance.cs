@@ -88,14 +88,14 @@ public static class LogStoreConformance
         foreach (int bytes in (int[])[1, 13, 4096, 70_000, 3_000_000, 13])
             trial.Append(0, 1, bytes);
         trial.FlushAndCompare();
-        // Compare again. The first comparison overwrote the returned arrays, which exposes a store that shares its buffers.
+        // Compare again. The first comparison overwrote the returned arrays, which detects a store that shares its buffers.
         trial.FlushAndCompare();
         trial.Reopen();
     }
 
     private static void Ranges(ModelComparison trial)
     {
-        // These ranges expose a store that sorts indexes as text or as little-endian bytes.
+        // These ranges of indexes detect a store that sorts indexes as text or as little-endian bytes.
         trial.Append(0, 1100, 20);
         trial.Flush();
         foreach ((long first, long last) in ((long, long)[])[(1, 1), (1100, 1100), (8, 12), (250, 260), (2, 1099)])

@@ -124,7 +124,7 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
         }
         catch (Exception)
         {
-            // The store has lost its disk, so disposing of it may throw.
+            // Ignore the error: the store has lost its disk, so disposing of it may throw.
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class SimulatedHarness(Func<IStorageDirectory, ILogStore> open) 
 
     public override ILogStore Open() => open(_disk.Root);
 
-    // Directly after a flush, drop all unflushed data, so that luck cannot hide a missing flush.
+    // A crash directly after a flush drops all unflushed data. Keeping some at random could hide a missing flush.
     public override void Crash()
     {
         SimulatedDisk crashed = _disk;

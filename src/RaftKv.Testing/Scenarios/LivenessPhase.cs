@@ -50,7 +50,7 @@ internal sealed class LivenessPhase(
     }
 
     // Keeps writing, because members compare states only after new entries, and a returning member has missed the last comparison. Also activates a
-    // held-back format, as an operator would.
+    // log format that is waiting for manual activation, as an operator would.
     private async Task WakeAsync()
     {
         while (true)
@@ -140,7 +140,8 @@ internal sealed class LivenessPhase(
         }
     }
 
-    // A distorted command may have left no trace, so that no comparison can detect it. Clear the distortion if the state matches a correct one.
+    // A corrupted command may have had no lasting effect, so that no comparison can detect it. Marks a member as correct again if its state matches
+    // that of an undamaged member.
     private void Acquit()
     {
         HashSet<string?> sound = [.. run.Cluster.Nodes.Where(node => node.IsWorking && !run.IsDamaged(node)).Select(Fingerprint)];
@@ -183,8 +184,9 @@ internal sealed class LivenessPhase(
     private static string Doing(NodeDriver driver) =>
         driver.IsRepairing ? "repairs its log" : driver.IsRebuilding ? "is being rebuilt" : driver.Role.ToString();
 
-    // A node that never saw a committed entry assumes that the group was bootstrapped without it, and waits to be added.
-    // So does a node whose state is newer than its removal, because nothing on its disk says that it ever was a member.
+    // Whether a removed node can learn of its removal. It cannot if it never saw a committed entry: it assumes that the group was bootstrapped
+    // without it, and waits to be added. A node whose state is newer than its removal also waits, because nothing on its disk shows that it was a
+    // member.
     private bool IsToldOfLeaving(SimulatedNode node) => atlas.MayHaveLeft(node.Id) && node.Driver!.Status.Commit > LogIndex.Zero
         && (!(atlas.HasLostDisk(node.Id) || node.HasInstalledAsNonMember) || node.Driver!.Status.Configuration.IsMember(node.Id))
         && node.Driver!.Status.Configuration.Members().Any(known => atlas.IsMember(known) && run.Cluster.Node(known).IsWorking);

@@ -13,23 +13,23 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
 {
     private const long PauseMicros = 700_000;
 
-    // The default election timeout. A shorter flush is no reason to replace a leader.
+    // The default election timeout. A leader whose flushes are faster than this need not be replaced.
     private const long SlowFlushMicros = 1_000_000;
 
     private const long HandOverMicrosMax = 10_000_000;
     private const long ReportMicrosMax = 1_000_000;
 
-    // The open segment, a partly released one, one for the entries since a checkpoint, and four for a snapshot transfer. A transfer may retain as
-    // much log as it has sent, and a snapshot is at most four segments large.
+    // The extra log segments allowed: the open segment, a partly released one, one for the entries since a checkpoint, and four for a snapshot
+    // transfer. A transfer may retain as much log as it has sent, and a snapshot is at most four segments large.
     private const int SegmentsMax = 7;
 
-    // On a slow disk one batch waits for its commit, one for its checkpoint, and the release of the third waits for the next flush.
+    // The extra batches that the log may hold on a slow disk: one awaits its commit, one its checkpoint, and one the flush that releases it.
     private const int SlowBatches = 3;
 
     private const long StoreBytesMax = 512 * 1024;
 
-    // An open view pins the state that it reads, and the large values that are removed meanwhile. It lasts for the action "hold", or until a slow
-    // transfer is canceled after about two election timeouts.
+    // The extra file size allowed for an open view, which pins the state that it reads and the large values that are removed meanwhile. A view stays
+    // open during the action "hold", or until a slow transfer is canceled after about two election timeouts.
     private const long OpenViewBytesMax = 512 * 1024;
 
     private readonly SimulatedCluster _cluster = run.Cluster;
@@ -46,7 +46,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private int _clients;
     private bool _isEnding;
 
-    // An election takes up to four flushes and may have to be repeated. A request is a write and a read.
+    // How long a request may take. An election needs up to four flushes and may be repeated, and each request is a write followed by a read.
     private long PatienceMicros => 15_000_000 + (16 * scenario.FlushMicrosMax);
 
     /// <summary>Starts a client on each initial member. It retries each request until it succeeds.</summary>
@@ -147,7 +147,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         }
     }
 
-    // A member that merely followed the others into a later term has not caused it.
+    // Whether a faulty member has deposed the leader. A member that only followed the others into a later term did not cause the change.
     private bool IsDeposing(NodeId member, SimulatedNode leader, Term term) =>
         _terms.GetValueOrDefault(member) > term && (leader.Driver!.Role == Role.Leader || leader.Driver.Term > term);
 
@@ -182,8 +182,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     // The log bound does not apply to a simulated log store, which never frees space.
     private void CheckFiles()
     {
-        // A fast quorum does not wait for a slow follower, whose batch is all that was written during its last flush. A batch that does not fit
-        // leaves the rest of a segment empty.
+        // Allow for large batches. A fast quorum does not wait for a slow follower, so its batch holds everything that was written during its last
+        // flush. A batch that does not fit in a segment also leaves the rest of that segment empty.
         long segmentBytes = _cluster.Options.SegmentBytes;
         long batchBytes = scenario.FlushMicrosMax == 0 ? 0 : ProgressScenarios.BulkBytesDuring(scenario.FlushMicrosMax) + segmentBytes;
         long logBytesMax = _cluster.Options.LogBytesKeptMax + (SegmentsMax * segmentBytes) + (SlowBatches * batchBytes);

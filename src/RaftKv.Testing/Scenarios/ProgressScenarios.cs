@@ -63,7 +63,7 @@ internal sealed class ProgressScenarios
 
     private void AddSlowness()
     {
-        // A single slow member is the leader often enough to test that it transfers leadership.
+        // Sometimes slow down only one member. That member is the leader often enough to test that a slow leader transfers leadership.
         int only = _random.Chance(0.35) ? 1 + _random.Next(_members) : 0;
         double share = _random.Chance(0.65) ? 1 : 0.6;
         bool isNarrow = _random.Chance(0.2);
@@ -98,7 +98,7 @@ internal sealed class ProgressScenarios
         }
     }
 
-    // A new learner, or a follower that has missed too much, fetches the state more slowly than the log grows.
+    // Makes a new learner, or a follower that has missed too much, fetch the state more slowly than the log grows.
     private void AddSlowTransfer(long at, int victim)
     {
         if (_random.Chance(0.5))

@@ -48,7 +48,7 @@ public sealed class Scenario
     /// <summary>The optional features and limits that are enabled. The text form is <c>layers</c> with the sum of the flags.</summary>
     internal StoreFeatures StoreFeatures { get; set; }
 
-    /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then spare a quorum. As text it is <c>progress 1</c>.</summary>
+    /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then leave a quorum unaffected. As text it is <c>progress 1</c>.</summary>
     internal bool DemandsProgress { get; set; }
 
     /// <summary>The longest time that a <c>flush</c> step makes a flush take.</summary>

@@ -47,7 +47,8 @@ internal sealed class ScenarioRun : IDisposable
             EntryWindowBytes = scenario.EntryWindowBytes,
             ReleaseEntriesMin = 8,
             RequestTicks = (int)Math.Max(50, PatientRequestMicros / 100_000),
-            // With a short log, a member that misses a few writes needs a snapshot. With a long one, the log outlasts every absence.
+            // With a short log, a member that misses a few writes needs a snapshot. With a long log, every returning member can catch up from the
+            // log.
             LogBytesKeptMax = _random.Chance(0.4) || scenario.DemandsProgress ? ShortLogBytes : LongLogBytes,
         })
         {
@@ -201,7 +202,7 @@ internal sealed class ScenarioRun : IDisposable
         }
     }
 
-    // A distorted member's state may violate the invariants until it is rebuilt.
+    // A diverged member's state may violate the invariants until it is rebuilt.
     private void Check(SimulatedNode node)
     {
         if (!_atlas.IsDistorted(node.Id))

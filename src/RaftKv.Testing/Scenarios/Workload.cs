@@ -114,7 +114,7 @@ public abstract class Workload
     /// <inheritdoc cref="Scenario.StoreFeatures"/>
     internal StoreFeatures StoreFeatures => Run.StoreFeatures;
 
-    /// <summary>Whether any member's state has been distorted in this run.</summary>
+    /// <summary>Whether any member's state has been silently corrupted in this run.</summary>
     internal bool WasDistorted => Run.WasDistorted;
 
     /// <summary>The length of a tick on an accurate clock.</summary>

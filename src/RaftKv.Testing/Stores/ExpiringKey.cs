@@ -18,7 +18,7 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
 
     private const long LookMicros = 20_000;
 
-    // Less than any request timeout. A call that returns later after its write may have failed to renew the lease.
+    // Shorter than any request timeout. If a call returns more than this long after its write, it may have failed to renew the lease.
     private const long RenewalMicrosMax = 400_000;
 
     private readonly byte[] _key = KeyRange.Bytes(Prefix + name);
@@ -27,7 +27,8 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
     private long _absentAt = workload.Now;
     private long? _revision;
 
-    // Leases expire by the leader's clock, so scale by the fastest clock. A distorted leader may expire any lease, which suspends the check.
+    // Leases expire by the leader's clock, so scale by the fastest clock. The check is suspended if a leader has diverged, because it may expire any
+    // lease.
     private double _share = 1;
     private bool _isMisjudged;
 
@@ -87,7 +88,8 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
     private NodeId? FindDeletion()
     {
         _share = Math.Min(_share, workload.FastestClock);
-        // A new leader takes a jump of the wall clocks for downtime if a quorum agrees. The quorum can be one member, and changes during a run.
+        // Suspend the check if a majority of the wall clocks has jumped, because a new leader mistakes that for downtime. The number of voters
+        // changes during a run, and can be one.
         int jumped = workload.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0);
         int? voters = workload.Cluster.Leader?.Requests!.Status.Raft.Configuration.Voters.Length;
         _isMisjudged |= !workload.AreAllSound || 2 * jumped > voters;
@@ -107,7 +109,7 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
                 _isMisjudged = true;
             }
         }
-        // A damaged member is not read, but it may have applied the write and responded.
+        // Advance the time only if all members were read. A damaged member is not read, but it may have applied the write and responded.
         if (_revision is null && workload.AreAllReadable)
             _absentAt = workload.Now;
         return null;

@@ -118,7 +118,7 @@ internal sealed class HandleLock(KeyValueWorkload workload, string name, Simulat
             : throw new SimulationException($"Lock {name} was refused: {refused}");
     }
 
-    // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a distorted leader may expire the lease.
+    // Suspends the checks if the lock's assumptions fail: the clocks differ too much, or a diverged leader may expire the lease.
     private void Look()
     {
         double own = node.Conditions.TickMicros / (double)workload.TickMicros;

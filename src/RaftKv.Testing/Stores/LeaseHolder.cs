@@ -33,7 +33,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
     private long _promisedMicros;
     private double _share = 1;
 
-    // Suspends the checks, because a distorted leader may expire leases wrongly.
+    // Suspends the checks, because a diverged leader may expire leases wrongly.
     private bool _isMisjudged;
 
     /// <summary>The time until which the holder may assume that the lease is alive.</summary>

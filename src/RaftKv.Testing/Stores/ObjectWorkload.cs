@@ -136,7 +136,8 @@ public abstract class ObjectWorkload<TState> : Workload
         return _replicas[node.Id] = new Replica(node.Requests!, store, Open(store));
     }
 
-    // The subclass records what the replica acknowledges, and cannot tell that the simulator has corrupted the member in the meantime.
+    // Postpones corruption of the member until the action ends. The subclass records what the replica acknowledges, and could not tell that the
+    // simulator had corrupted the member in the meantime.
     private async Task ActTrustedAsync(SimulatedNode node, SplittableRandom random)
     {
         node.TrustedActions++;
@@ -150,7 +151,7 @@ public abstract class ObjectWorkload<TState> : Workload
         }
     }
 
-    // Waits for the action, or until the member's process is gone. Unexpected errors fail the run, unless the member is distorted.
+    // Waits for the action, or until the member's process is gone. Unexpected errors fail the run, unless the member has diverged.
     private async Task<bool> TryAsync(SimulatedNode node, Func<Replica, Task> act)
     {
         if (!node.IsWorking)
@@ -172,7 +173,7 @@ public abstract class ObjectWorkload<TState> : Workload
 
     private sealed record Replica(IRaftNode Requests, KeyValueStore Store, ReplicatedObject<TState> Object)
     {
-        /// <summary>The damage that a call has met in the member's store.</summary>
+        /// <summary>The damage that a call has found in the member's store.</summary>
         public StorageException? Damage { get; set; }
     }
 }

@@ -18,7 +18,7 @@ internal sealed class OutcomeLedger
 
     public static bool Owns(string key) => key.StartsWith(Prefix, StringComparison.Ordinal);
 
-    /// <summary>Replaces a change of these keys with one that changes nothing, so that the history still has every revision.</summary>
+    /// <summary>Replaces a change to one of these keys with a no-op, so that the history still has every revision.</summary>
     public static HistoryChange Hide(HistoryChange change) => Owns(change.Key) ? new HistoryChange(change.Revision, Prefix, null) : change;
 
     /// <summary>Returns the total number of puts to the keys under a prefix.</summary>
@@ -57,7 +57,9 @@ internal sealed class OutcomeLedger
     {
         public WriteOutcome Outcome { get; set; } = WriteOutcome.Unknown;
 
-        /// <summary>Whether to check this write. False until the call has ended, and also if a distorted member may have misled the caller.</summary>
+        /// <summary>
+        /// Whether to check this write. False until the call has ended, and also if a diverged member may have given the caller a wrong response.
+        /// </summary>
         public Func<bool> IsJudged { get; set; } = static () => false;
     }
 }

@@ -3,7 +3,9 @@ using RaftKv.Testing.Scenarios;
 
 namespace RaftKv.Testing.Stores;
 
-/// <summary>Adds layers and the steps of <see cref="OutcomeWorkload"/> to a random scenario. Each is drawn independently of the faults.</summary>
+/// <summary>
+/// Adds store features and the steps of <see cref="OutcomeWorkload"/> to a random scenario. Each is drawn independently of the faults.
+/// </summary>
 internal static class OutcomeSteps
 {
     private const int Clients = 4;

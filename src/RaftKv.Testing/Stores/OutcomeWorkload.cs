@@ -29,7 +29,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
 
     private readonly OutcomeLedger _ledger = new();
 
-    // Clients that live for the whole run have sessions that are old enough to be evicted.
+    // These clients live for the whole run, so that their sessions become old enough to be evicted.
     private readonly RemoteCaller?[] _clients = new RemoteCaller?[Callers];
 
     public Task ActAsync(string client, SimulatedNode node, string kind, long number, SplittableRandom random)
@@ -39,7 +39,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             node.OverloadedUntilMicros = workload.Now + random.Next(OverloadMicrosMax);
             if (!workload.StoreFeatures.HasFlag(StoreFeatures.TightBudget))
                 return Task.CompletedTask;
-            // Only with the short timeout can a write stay overloaded until its deadline. Remote clients move from member to member.
+            // Only the short timeout can expire during the overload. Overload the next member too, because remote clients retry there.
             (workload.After(node).OverloadedUntilMicros, kind) = (node.OverloadedUntilMicros, "put");
         }
         if (kind == "compact")
@@ -95,7 +95,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         }
     }
 
-    // Each caller of a counter adds to a decimal digit of its own.
+    // Each caller adds a different power of ten to a counter, so that one decimal digit counts its increments.
     private static long Digit(int caller) => (long)Math.Pow(10, caller);
 
     private static async Task<bool> TakeAsync(IKeyValueStore store, string queue, string marker)
@@ -123,7 +123,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         return true;
     }
 
-    // A caller that gets an exception holds nothing, so the exception must not say that the call was applied.
+    // Returns the default if the call fails. The caller then holds nothing, so an exception that reports the call as applied fails the run.
     private static async Task<T?> HoldAsync<T>(ValueTask<T> taking)
     {
         try
@@ -150,7 +150,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         }
     }
 
-    // A member that lags applies the writes and their compaction in one batch, before any watch has seen them.
+    // Writes and then compacts at once, so that a lagging member applies both in one batch, before any watch has seen the writes.
     private async Task CompactNewestAsync(string client, SimulatedNode node, long number)
     {
         for (int put = 0; put < 2; put++)

@@ -14,7 +14,7 @@ namespace RaftKv.Testing.Stores;
 /// <remarks>It has only the calls for keys and sessions. Watches, leases and users are not simulated.</remarks>
 internal sealed class SimulatedApi(KeyValueWorkload workload, bool hasSessions)
 {
-    /// <summary>How many responses came from members with a distorted state.</summary>
+    /// <summary>How many responses came from members with a diverged state.</summary>
     public long MisleadingResponses { get; private set; }
 
     /// <summary>Returns a response or an error status. Both are null if the member's process ended first.</summary>

@@ -98,7 +98,7 @@ internal sealed class SimulatedChannel(KeyValueWorkload workload, SimulatedApi a
             (IMessage? response, Status? error) = node.IsWorking ? await api.ServeAsync(node, request, headers).ConfigureAwait(false) : default;
             if (evicts)
             {
-                // Other clients fill the session table before this one notices that its response is lost.
+                // Fill the session table from other clients before this client notices that its response is lost.
                 for (int opened = 0; opened < StoreFeatureSetup.SessionsMax(workload.StoreFeatures) && node.IsWorking; opened++)
                     await api.ServeAsync(node, new OpenSessionRequest(), headers).ConfigureAwait(false);
                 Break();

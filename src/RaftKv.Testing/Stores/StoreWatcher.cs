@@ -33,7 +33,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
         workload.Record(at => new WatchStarted(at, name, Next));
         WatchOptions options = new() { FromRevision = Next, BatchBytesMax = BatchBytes };
 
-        // A watch that started in time and never pauses may lose history only through a state transfer.
+        // A watch that started in time and never pauses may lose history only when its member installs a snapshot.
         bool keepsUp = pauseMicros == 0 && Next > store.Status.CompactedRevision;
         long transfers = store.Objects.Signal.Restarts;
         try

@@ -24,7 +24,8 @@ internal static class DecisionCheck
 
         int Borne(Configuration members) => members.Voters.ToArray().Count(Counts) - (members.Voters.Length / 2 + 1);
 
-        // Whether a voter is healthy. One that is demoted because it is stopping counts as failed. A new voter must have the log.
+        // Whether a voter is healthy. A voter that is being demoted because it is stopping counts as failed. A new voter must have caught up with the
+        // log.
         bool Counts(NodeId voter)
         {
             if (!after.Voters.Contains(voter) && cluster.Node(voter).WasAskedToStop)

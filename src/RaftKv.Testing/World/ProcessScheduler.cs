@@ -26,7 +26,7 @@ internal sealed class ProcessScheduler(SimulatedCluster cluster, SimulatedNode n
     {
         long now = cluster.NowMicros;
         long elapsed = (now - _readAt) * cluster.Options.TickMicros / node.Conditions.TickMicros;
-        // A slow clock that is read every microsecond must still advance.
+        // Update the reading only if time has elapsed, so that a slow clock that is read every microsecond still advances.
         if (elapsed > 0)
             (_micros, _readAt) = (_micros + elapsed, now);
         return _micros;

@@ -6,8 +6,8 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Testing.World;
 
 /// <summary>
-/// Checks that a vote or an acknowledgement is already in the log when it is sent. Other checks notice a premature one only if the power fails right
-/// after it, and a quorum then depends on the lost data.
+/// Checks that a vote or an acknowledgement is already in the log when it is sent. Other checks notice a premature message only if the power fails
+/// right after it, and a quorum then depends on the lost data.
 /// </summary>
 internal static class PromiseCheck
 {
@@ -21,7 +21,8 @@ internal static class PromiseCheck
         if (state is { MovedTo: not 0 })
             state = NodeState.Decode(log.State(group = state.MovedTo).Span);
 
-        // One write may hold several terms. A later term replaces the vote, and its leader may replace the entries.
+        // A later term in the log also passes, because one write may hold several terms. That term replaces the vote, and its leader may replace the
+        // entries.
         HardState stored = state?.HardState ?? default;
         bool isKept = stored.Term > message.Term || (stored.Term == message.Term && message switch
         {

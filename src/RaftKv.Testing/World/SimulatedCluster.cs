@@ -63,7 +63,7 @@ public sealed class SimulatedCluster
     /// <summary>Called when a member fails to install another member's snapshot.</summary>
     internal Action<SimulatedNode, NodeId, StorageException>? StateRefused { get; set; }
 
-    /// <summary>Called when a member cannot open its state machine's files, and has set them aside.</summary>
+    /// <summary>Called when a member cannot open its state machine's files, and has moved them out of the way for a rebuild.</summary>
     internal Action<SimulatedNode, StorageCorruptException>? StateSetAside { get; set; }
 
     /// <summary>Called when a member's state is opened, replaced, or found to be diverged, damaged or disputed.</summary>

@@ -46,7 +46,7 @@ internal sealed class SimulatedLogStore : ILogStore
         _hasLostFlushes = damagedBytes >= 0 && damagedBytes < all.Length
             && Frames(all, last.End + HeaderBytes + damagedBytes).Count() >= UnrecordedFramesMax;
 
-        // After a failed flush, the last frame may be in the cache only.
+        // Rewrite and flush the last frame, because after a failed flush it may be only in the cache.
         _file.SetLength(_end = last.End);
         _file.Write(last.Start, all.AsSpan(last.Start..last.End));
         _file.Flush();

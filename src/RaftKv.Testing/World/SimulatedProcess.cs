@@ -64,7 +64,7 @@ internal sealed class SimulatedProcess
 
     public ProcessScheduler Scheduler { get; }
 
-    /// <summary>Where proposals are kept. Returned memory is overwritten, to expose any use after release.</summary>
+    /// <summary>The memory pool for proposals. Returned memory is overwritten, to expose any use after release.</summary>
     public EnvelopePool? Envelopes => _group.Envelopes;
 
     public bool IsPaused { get; private set; }

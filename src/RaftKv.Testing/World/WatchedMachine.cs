@@ -3,7 +3,10 @@ using RaftKv.Raft;
 
 namespace RaftKv.Testing.World;
 
-/// <summary>Wraps a member's state machine. It passes every command to the checks, and then applies it, distorted if a fault requires that.</summary>
+/// <summary>
+/// Wraps a member's state machine. It passes every command to the checks, and then applies it. If a fault requires it, the command is corrupted
+/// first.
+/// </summary>
 internal sealed class WatchedMachine(IStateMachine machine, SimulatedNode node, ClusterChecks checks, ProcessProbe probe) : IStateMachine
 {
     public LogPosition Applied => machine.Applied;

@@ -163,7 +163,7 @@ internal sealed class ConfigFile
             }
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {
-                // etcd ignored keys with a repeated prefix, so such a key must not override the one without it.
+                // etcd ignored keys with a repeated prefix, so such a key must not override the same key without the prefix.
                 if (section != MisspellingCheck.PeerSection || full != key || !settings.ContainsKey(key[prefix.Length..]))
                     Set(flag, name, value);
             }
@@ -187,14 +187,16 @@ internal sealed class ConfigFile
                 return;
             throw new SettingsException($"{_path}: {name} takes a value, not nested settings; put the value in quotes");
         }
-        // Joined with commas, such an entry would allow more names than the file lists, or all of them.
+        // Reject an empty entry, or one with a comma. The entries are joined with commas, so it would allow more names than the file lists, or all
+        // names.
         if (name.Contains("allowed-", StringComparison.Ordinal) && value is List<object>
             && items.Cast<Scalar>().Any(item => IsNull(item) || item.Value.Length == 0 || item.Value.Contains(',', StringComparison.Ordinal)))
         {
             throw new SettingsException($"{_path}: {name} has an entry that is empty or contains a comma; write one name in each entry");
         }
         string text = string.Join(',', items.Cast<Scalar>().Where(item => !IsNull(item)).Select(item => AsFlag(flag, item.Value)));
-        // An empty value means the default, except for initial-cluster. There it is a template error, and must not create a one-member cluster.
+        // An empty value means the default, except for initial-cluster. An empty initial-cluster is a template error, and must not create a
+        // one-member cluster.
         if (text.Length == 0 && name != "initial-cluster")
             return;
         if (_values.Set(flag, text) is { } mistake)
@@ -213,7 +215,7 @@ internal sealed class ConfigFile
         _ => text,
     };
 
-    // Templates write large numbers as 8.589934592e+09.
+    // Accepts floating-point notation for an integer, because templates write large numbers as 8.589934592e+09.
     private static string? Whole(string text) => GoValues.Number(text)?.ToString(CultureInfo.InvariantCulture)
         ?? (decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out decimal number) && decimal.IsInteger(number)
             ? number.ToString("0", CultureInfo.InvariantCulture)

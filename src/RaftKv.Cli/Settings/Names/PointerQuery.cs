@@ -15,7 +15,7 @@ internal static class PointerQuery
     private const byte Truncated = 0x02;
     private const byte Compressed = 0xC0;
 
-    /// <summary>Returns the names; none if the server has none, does not respond in time, or sends a malformed response.</summary>
+    /// <summary>Returns the names. The list is empty if the server has no record, does not respond in time, or sends a malformed response.</summary>
     public static IReadOnlyList<string> Ask(IPEndPoint server, IPAddress address, TimeSpan timeout)
     {
         byte[] query = Query(address);

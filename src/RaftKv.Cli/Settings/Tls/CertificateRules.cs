@@ -26,10 +26,10 @@ internal sealed class CertificateRules
     /// <inheritdoc cref="CommonNames"/>
     public string[] Hosts { get; init; } = [];
 
-    /// <summary>Whether a certificate that names hosts must name the one that was dialed.</summary>
+    /// <summary>Whether a server's certificate, if it lists hosts, must include the host that was dialed.</summary>
     public bool ChecksDialed { get; init; }
 
-    /// <summary>Whether a certificate that names hosts must name the one from which a connection comes.</summary>
+    /// <summary>Whether a caller's certificate, if it lists hosts, must include the host that the connection comes from.</summary>
     public bool ChecksCallers { get; init; }
 
     /// <inheritdoc cref="TlsPolicy.Refuses"/>

@@ -7,7 +7,7 @@ namespace RaftKv.Cli.Settings;
 /// <summary>The versions of TLS and the cipher suites that the flags allow.</summary>
 internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy? Suites)
 {
-    // In etcd, the flag affects only TLS 1.2. In .NET, a policy without these suites would disable TLS 1.3.
+    // The TLS 1.3 suites, which are always added. In etcd the flag affects only TLS 1.2, but in .NET a policy without them would disable TLS 1.3.
     private static readonly TlsCipherSuite[] OfTls13 =
         [TlsCipherSuite.TLS_AES_128_GCM_SHA256, TlsCipherSuite.TLS_AES_256_GCM_SHA384, TlsCipherSuite.TLS_CHACHA20_POLY1305_SHA256];
 
@@ -18,7 +18,7 @@ internal sealed record TlsAlgorithms(SslProtocols Protocols, CipherSuitesPolicy?
         (SslProtocols min, SslProtocols max) = (Version(minText) ?? SslProtocols.Tls12, Version(maxText) ?? SslProtocols.Tls13);
         if (min > max)
             throw new SettingsException($"min version ({minText}) is greater than max version ({maxText})");
-        // On a platform without TLS 1.3, requesting it fails every connection. None lets the system choose.
+        // On a platform without TLS 1.3, requesting it fails every connection. SslProtocols.None lets the system choose.
         SslProtocols protocols = min == max || OperatingSystem.IsLinux() ? min | max : SslProtocols.None;
         TlsCipherSuite[] suites = [.. values.List("cipher-suites").Select(Suite)];
         if (suites.Length == 0)

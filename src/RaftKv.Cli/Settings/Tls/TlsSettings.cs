@@ -87,7 +87,7 @@ internal sealed class TlsSettings
             return;
         if (Files(side) is null && !_values.Switch($"{side}auto-tls"))
             throw new SettingsException($"cannot listen on TLS for {new Uri(first).Authority}: KeyFile and CertFile are not presented");
-        // Without a CA, the server would admit every client although it was configured to verify them.
+        // Fail if there is no CA. Otherwise the server would admit every client although it was configured to verify them.
         if (Roots(side) is null && needRoots.FirstOrDefault(IsAskedFor) is { } flag)
             throw new SettingsException($"--{flag} needs --{side}trusted-ca-file, with the CA certificates to verify against");
     }

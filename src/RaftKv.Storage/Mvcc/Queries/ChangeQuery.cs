@@ -16,11 +16,11 @@ public sealed class ChangeQuery
     public bool WithPrevious { get; init; }
 
     /// <summary>
-    /// Stop after the revision that reaches this many bytes of keys and values, previous ones included; default 1 MiB. One revision is never split.
+    /// Ends the batch once its keys and values, including previous versions, reach this many bytes; default 1 MiB. A revision is never split.
     /// </summary>
     public long BytesMax { get; init; } = 1 << 20;
 
-    /// <summary>Stop after the revision that reaches this many scanned changes; default 10,000.</summary>
+    /// <summary>Ends the batch after the current revision once this many changes have been scanned; default 10,000.</summary>
     public int ChangesMax { get; init; } = 10_000;
 
     /// <summary>

@@ -19,7 +19,7 @@ public sealed class RangeQuery
 
     /// <summary>
     /// The maximum size of the result, counting keys, values and <see cref="RangeResult.PairBytes"/> per pair; 0 or less means no limit. In key
-    /// order, the result has the first pairs that fit, and at least one. In any other order, it has all pairs or none. See
+    /// order, the result has the first pairs that fit, but always at least one pair. In any other order, it has all pairs or none. See
     /// <see cref="RangeResult.IsCut"/>.
     /// </summary>
     public long BytesMax { get; init; }

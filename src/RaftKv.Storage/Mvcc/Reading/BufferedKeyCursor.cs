@@ -53,7 +53,7 @@ internal sealed class BufferedKeyCursor(VersionReader versions, bool lateOnly = 
         return false;
     }
 
-    // Selects the cursor with the smaller key. If both have the same key, the late tree's entry is newer and wins.
+    // Selects the cursor with the smaller key. If both have the same key, the entry in WaitingKeys is newer and wins.
     private void Choose()
     {
         int order = !_early.IsValid ? -1 : !_late.IsValid ? 1 : _late.Key.SequenceCompareTo(_early.Key);

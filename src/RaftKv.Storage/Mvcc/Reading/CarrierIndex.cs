@@ -3,8 +3,8 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Maps each change to the later change that carries its version. A walk over all changes builds this index in one pass, and then finds each version
-/// with one descent. Without it, each lookup would follow the key's chain back from its newest version.
+/// Maps each change to its carrier: the later change that replaced its version and stores a copy of it. A walk over all changes builds this index in
+/// one pass, and then finds each version with one descent. Without it, each lookup would follow the key's chain back from its newest version.
 /// </summary>
 /// <remarks>It takes 16 bytes for each change.</remarks>
 internal sealed class CarrierIndex
@@ -52,7 +52,7 @@ internal sealed class CarrierIndex
                 _versions.Reader, _versions.Trees[MvccTree.Revisions].Root, place, out ReadOnlySpan<byte> value, out bool isRun));
             return RevisionEntry.Parse(value, isRun).Replaced;
         }
-        // No change carries the version, so it is either the newest version or in the history tree.
+        // No later change stores the version, so it is either the newest version or in the history tree.
         if (!_versions.TryGetNewest(key, out found) || found.Place != (revision, order))
             Invariant.Check(_finder.TryFind(key, (revision, order), out found) && found.Place == (revision, order));
         return found;

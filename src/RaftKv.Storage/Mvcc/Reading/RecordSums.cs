@@ -6,8 +6,8 @@ namespace RaftKv.Storage.Mvcc;
 /// Computes the checksum of records in revision order, from per-record checksums that are added in any order. Only the checksums need sorting.
 /// </summary>
 /// <remarks>
-/// If the checksums exceed the memory limit, the latest records are dropped, and the caller must add all records again in another pass. Combining
-/// works because CRC-32C is linear: the checksum of A then B is A's checksum, extended by as many zero bytes as B has, XOR B's checksum.
+/// If the checksums exceed the memory limit, those of the latest revisions are dropped, and the caller must add all records again in another pass.
+/// Combining works because CRC-32C is linear: the checksum of A then B is A's checksum, extended by as many zero bytes as B has, XOR B's checksum.
 /// </remarks>
 internal sealed class RecordSums(long recordsMax)
 {

@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal sealed class SortedRange(VersionReader versions, RangeQuery query, long revision)
 {
-    // The fewest surplus pairs that justify an intermediate sort.
+    // The minimum number of pairs beyond the limit before they are sorted and discarded during the scan.
     private const int SurplusMin = 64;
     private const long ValueBytesHeldMax = 16 << 20;
 
@@ -58,7 +58,7 @@ internal sealed class SortedRange(VersionReader versions, RangeQuery query, long
         }
         catch (InvalidOperationException wrapped) when (wrapped.InnerException is StorageException unreadable)
         {
-            // The sort wraps exceptions from its comparer.
+            // Rethrow the original error, which the sort wrapped because it came from the comparer.
             throw unreadable;
         }
     }

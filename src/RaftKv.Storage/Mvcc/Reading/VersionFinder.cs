@@ -5,13 +5,13 @@ namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Finds the version that a key had at a past position (revision and order).</summary>
 /// <remarks>
-/// A replaced version is stored with the change that replaced it, or in the history tree if that change has format 2 or no room. A lookup therefore
-/// follows a chain backward from a later change. To keep chains short, every 64th version leaves a milestone, which is a history entry without a
-/// value. The lookup starts at the key's first history entry after the position.
+/// A replaced version is stored with the change that replaced it, or in the history tree if that change is in format 2 or has no room for it. A
+/// lookup therefore follows a chain backward from a later change. To keep chains short, every 64th version leaves a milestone, which is a history
+/// entry without a value. The lookup starts at the key's first history entry after the position.
 /// </remarks>
 internal sealed class VersionFinder(VersionReader versions)
 {
-    /// <summary>Versions of a key from one milestone to the next.</summary>
+    /// <summary>The number of versions of a key between two milestones.</summary>
     public const int MilestoneDistance = 64;
 
     // The most steps to follow back from the newest version. For longer chains, searching the history tree is faster.

@@ -12,7 +12,7 @@ internal static class MvccTree
     /// <summary>(Revision, order) to the change's kind (one byte, <see cref="ChangeKind"/>) and key.</summary>
     public const int Revisions = 2;
 
-    /// <summary>(Lease, user key) to nothing.</summary>
+    /// <summary>The keys of each lease. An entry's key is (lease, user key), and its value is empty.</summary>
     public const int Leases = 3;
 
     /// <summary>Named blobs of the layer above.</summary>
@@ -21,11 +21,12 @@ internal static class MvccTree
     /// <summary>User key to the generation that contains its waiting version, for recently written keys.</summary>
     public const int WaitingKeys = 5;
 
-    /// <summary>(Generation, user key) to a version as in keys; see <see cref="Mvcc.BufferedVersions"/>.</summary>
+    /// <summary>(Generation, user key) to a version, encoded as in the keys tree; see <see cref="Mvcc.BufferedVersions"/>.</summary>
     public const int BufferedVersions = 6;
 
     /// <summary>
-    /// Older entries, moved here from <see cref="WaitingKeys"/> when that tree grew too large. An entry in that tree takes precedence.
+    /// Older entries, moved here from <see cref="WaitingKeys"/> when it grew too large. If both trees have a key, the entry in
+    /// <see cref="WaitingKeys"/> takes precedence.
     /// </summary>
     public const int EarlyWaitingKeys = 7;
 }

@@ -12,7 +12,7 @@ public enum StoreSalvagePart
     /// <summary>Superseded versions and deletions.</summary>
     History = 2,
 
-    /// <summary>Named blobs; the keys of the loss are their names.</summary>
+    /// <summary>Named blobs. The loss reports blob names instead of keys.</summary>
     Blobs = 3,
 
     /// <summary>

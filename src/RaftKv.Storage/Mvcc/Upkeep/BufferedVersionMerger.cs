@@ -11,8 +11,8 @@ namespace RaftKv.Storage.Mvcc;
 /// <remarks>
 /// <para>The round's position is not persisted, so it restarts when the store is opened. Once a full round has passed since a generation was closed,
 /// that generation has no waiting versions left.</para>
-/// <para>The list of waiting keys is moved from one tree to another in the same way. The first tree stays small, so checkpoints write little of it.
-/// Each page of the second tree receives many keys at once.</para>
+/// <para>Keys move from the WaitingKeys tree to the EarlyWaitingKeys tree in the same way. WaitingKeys stays small, so checkpoints write little of
+/// it, and each page of EarlyWaitingKeys receives many keys at once.</para>
 /// </remarks>
 internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions waiting)
 {
@@ -36,7 +36,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
     // A round's number and position, the current generation, and the generation before which no version is waiting (-1 for none).
     private readonly record struct Round(long Number, byte[] Position, long Generation, long Unused)
     {
-        // Whether a full round has passed since another state.
+        // Whether a full round has passed since the given state.
         public bool IsOneFrom(in Round other) => Number > other.Number + 1
             || (Number == other.Number + 1 && Position.AsSpan().SequenceCompareTo(other.Position) >= 0);
     }
@@ -57,7 +57,7 @@ internal sealed class BufferedVersionMerger(TreeStore store, BufferedVersions wa
     /// <summary>Runs one slice of at most the given number of versions.</summary>
     public void Step(TreeTransaction transaction, VersionReader versions, int versionsMax)
     {
-        // Moving key names alone must not trigger a merge, or each leaf would be copied for only one or two versions.
+        // Merge only if too many versions are waiting. Merging whenever keys move between the two lists would copy each leaf for one or two versions.
         bool mustSettle = MustSettle(versions.Trees);
         if (HasManyNames(versions.Trees))
             MoveNames(transaction, versions, versionsMax);

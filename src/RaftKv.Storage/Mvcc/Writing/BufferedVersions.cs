@@ -16,11 +16,11 @@ namespace RaftKv.Storage.Mvcc;
 /// </remarks>
 internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
 {
-    // The limit on a key's length as encoded for the history tree. That form is longer than the key used here, so a version that fits a history cell
-    // also fits here.
+    // The maximum length of a key in its history tree encoding. That encoding is longer than the key used here, so a version that fits in a history
+    // cell also fits here.
     private const int KeyBytesMax = 256;
 
-    // A generation is at least the cache size divided by this. Many small generations would make merging read many pages.
+    // The minimum size of a generation is the cache size divided by this number. Merging many small generations would read many pages.
     private const int GenerationShareMin = 16;
 
     private const double EntriesSmoothing = 1.0 / 64;
@@ -46,7 +46,8 @@ internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
     public void NoteLeaf(int entries) => _entriesPerLeaf += _entriesPerLeaf == 0 ? entries : (entries - _entriesPerLeaf) * EntriesSmoothing;
 
     /// <summary>
-    /// Whether an inline version that replaces a leaf's version should wait. It should not if the next checkpoint will write the leaf anyway.
+    /// Whether to buffer a new inline version instead of writing it to its leaf. It is not buffered if the next checkpoint will write the leaf
+    /// anyway.
     /// </summary>
     /// <param name="transaction">The transaction, within a change.</param>
     /// <param name="key">A key that has no waiting version.</param>
@@ -97,8 +98,8 @@ internal sealed class BufferedVersions(TreeStore store, MvccOptions options)
             store.Writer.DeleteRange(transaction, tree, from, to, isOpen: false);
     }
 
-    // Returns the generation for a new version. It starts a new generation after a checkpoint, if the current one is large enough, because changing
-    // checkpointed pages would copy them.
+    // Returns the generation for a new version. After a checkpoint it starts a new generation, because changing checkpointed pages would copy them. A
+    // generation that is still small is continued instead.
     private uint Generation(TreeTransaction transaction)
     {
         ref long generation = ref transaction.Marks[MvccMetaField.Generation];

@@ -12,10 +12,10 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, BufferedV
     private const int KeysPerPass = 4096;
     private const int BytesPerPass = 1 << 20;
 
-    // The size of a pass that deletes keys one by one. A single key that cannot be deleted in bulk makes its whole pass slow.
+    // The number of keys in a pass that deletes them one by one. A pass must do so if any of its keys cannot be deleted in bulk.
     private const int KeysPerSlowPass = 512;
 
-    // Fewer keys are faster to delete one by one.
+    // The minimum number of keys for a bulk deletion. Fewer keys are faster to delete one by one.
     private const int KeysTogetherMin = 8;
 
     private readonly List<Victim> _victims = [];
@@ -53,8 +53,8 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, BufferedV
         return _victims.Count;
     }
 
-    // Collects the keys of a pass. Returns true if they can be deleted in bulk: every change can carry its version unmodified, and every history key
-    // fits inline.
+    // Collects the keys of a pass. Returns true if they can be deleted in bulk: every change can store the deleted version unmodified, and every
+    // history key fits inline.
     private bool Find(VersionReader versions, KeyInterval interval, int keysMax, long revision, int order)
     {
         _victims.Clear();

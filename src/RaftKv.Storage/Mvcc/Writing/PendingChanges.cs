@@ -24,7 +24,7 @@ internal sealed class PendingChanges(TreeStore store)
     /// <summary>Discards the buffered changes, such as those of a batch that was rolled back.</summary>
     public void Clear() => _count = _length = 0;
 
-    /// <summary>Adds a change in the carrying form. <see cref="RevisionEntry.CanCarry"/> must be true for it.</summary>
+    /// <summary>Adds a change that stores the version that it replaced. <see cref="RevisionEntry.CanCarry"/> must be true for it.</summary>
     /// <inheritdoc cref="RevisionEntry.PutCarrying"/>
     public void Add(TreeTransaction transaction, (ChangeKind Kind, bool IsMilestone) change, ReadOnlySpan<byte> key, (long Revision, int Order) place,
         ReadOnlySpan<byte> replaced, bool isRun)

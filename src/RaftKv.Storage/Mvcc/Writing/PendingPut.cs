@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Mvcc;
 /// <param name="Revision">The revision it was given.</param>
 /// <param name="Order">Its order inside the revision.</param>
 /// <param name="Origin">The metadata to use if the key does not exist. See <see cref="VersionOrigin"/>.</param>
-/// <param name="IsMilestone">Whether the history has a milestone for it; known once its version is put.</param>
+/// <param name="IsMilestone">Whether the history tree has a milestone for this version. It is set when the put is applied.</param>
 internal readonly record struct PendingPut(int Start, int KeyLength, int ValueLength, long Lease, long Revision, int Order, VersionOrigin Origin,
     bool IsMilestone = false)
 {

@@ -72,7 +72,7 @@ internal sealed class PutBuffer
         if (_ascends)
             return places;
         places.Sort();
-        // Puts with equal heads usually have the same key, and are then already in order.
+        // Puts with equal heads (see Head) usually have the same key, and are then already in order.
         for (int start = 0, end; start < places.Length; start = end)
         {
             bool isInOrder = true;

@@ -1,7 +1,7 @@
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
-/// Keeps the versions that a batch's puts replace. The puts are applied in key order, but the changes that carry these versions are written
+/// Keeps the versions that a batch's puts replace. The puts are applied in key order, but the changes that store these versions are written
 /// afterwards in revision order. Only the writer uses this class.
 /// </summary>
 internal sealed class ReplacedVersions

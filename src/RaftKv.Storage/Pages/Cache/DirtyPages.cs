@@ -6,7 +6,8 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAllocator frames, int pageSizeBytes)
 {
-    // Background writes start when the headroom is the limit divided by this. Starting earlier would write pages that a checkpoint is about to write.
+    // Background writes start when the dirty pages are within 1/SlackShare of their limit. Starting earlier would write pages that a checkpoint is
+    // about to write.
     private const int SlackShare = 32;
 
     private Queue<uint> _unwritten = new();     // dirtied since the last freeze, oldest first; writer only
@@ -80,7 +81,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
     public void Remove() => _count--;
 
     /// <summary>Assigns the current dirty pages to the checkpoint that is starting. Writer only.</summary>
-    /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. They are spilled after it.</remarks>
+    /// <remarks>The checkpoint skips replaced pages that only an open reader can reach. Those pages are spilled afterwards.</remarks>
     public void LeaveToCheckpoint()
     {
         if (_leftOver.Count == 0)
@@ -106,9 +107,11 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
         return _toSift > 0;
     }
 
-    /// <summary>Takes the dirty pages that were not used since the last scan (second chance), oldest first. Writer only, within an access.</summary>
+    /// <summary>
+    /// Takes the dirty pages that were not used since the last scan (second chance), oldest first. Writer only, with its reader pinned.
+    /// </summary>
     /// <param name="pages">Receives them.</param>
-    /// <param name="pagesMax">The most to list.</param>
+    /// <param name="pagesMax">The maximum number of pages to take.</param>
     /// <param name="checkpointing">The newest transaction in the running checkpoint, or 0 if none is running.</param>
     public void TakeSpillable(List<uint> pages, int pagesMax, long checkpointing)
     {
@@ -122,7 +125,7 @@ internal sealed unsafe class DirtyPages(Lock cacheLock, PageTable table, FrameAl
         TakeSpillable(_unwritten, pages, pagesMax, checkpointing);
     }
 
-    /// <summary>Selects the given pages that are dirty and not part of a running checkpoint. Writer only, within an access.</summary>
+    /// <summary>Selects the given pages that are dirty and not part of a running checkpoint. Writer only, with its reader pinned.</summary>
     public void ListDirty(List<uint> pages, List<uint> dirty, long checkpointing)
     {
         foreach (uint page in pages)

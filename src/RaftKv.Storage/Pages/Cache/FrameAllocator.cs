@@ -6,7 +6,8 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 /// <remarks>
 /// Running accesses may still read an unlinked frame, so some frames are evicted in advance. Dirty frames are never evicted. The budget, which
-/// includes the page table, is never exceeded: an access waits for older accesses, and the oldest can use a reserve.
+/// includes the page table, is never exceeded. When no frame is free, an access (see PageReader) waits for older accesses to end, and the oldest
+/// access can use reserved frames.
 /// </remarks>
 internal sealed unsafe class FrameAllocator : IDisposable
 {
@@ -45,8 +46,8 @@ internal sealed unsafe class FrameAllocator : IDisposable
 
     /// <summary>Takes an uninitialized frame. If none is available, waits for older accesses to end.</summary>
     /// <remarks>
-    /// The oldest access never waits and may use the reserve, so one access can always make progress. The wait has a time limit, because that
-    /// access's thread may be stuck in a read or in its caller's code.
+    /// The oldest access never waits and may use the reserve, so it can always make progress. The other accesses wait with a timeout, because the
+    /// oldest access's thread may be stuck in a read or in its caller's code.
     /// </remarks>
     public long Take(ReaderSlot reader)
     {

@@ -26,7 +26,7 @@ internal static unsafe partial class FrameMemory
 
     /// <summary>Prefaults a slab with one system call, instead of one page fault for each system page.</summary>
     /// <remarks>
-    /// It uses small pages, because a huge page makes the caller wait for 2 MiB of zeroed memory, which a virtual machine's host must first find.
+    /// It uses small pages, because a huge page makes the caller wait for 2 MiB of zeroed memory, which a virtual machine's host must first allocate.
     /// This is only a hint: if it fails, the faults occur one by one. Prefaulting concurrently on another thread reduced the load rate by a quarter.
     /// </remarks>
     public static void Back(byte* slab, int bytes)
@@ -37,8 +37,8 @@ internal static unsafe partial class FrameMemory
 
     /// <summary>Writes to every system page of new memory.</summary>
     /// <remarks>
-    /// The runtime's copy reads its destination first, as a check. That read would map the shared zero page, and the following write would then have
-    /// to unmap it on every processor.
+    /// The runtime's memory copy reads its destination first, as a check. On untouched memory, that read would map the shared zero page, and the
+    /// following write would then have to unmap it on every processor.
     /// </remarks>
     public static void Touch(byte* memory, int bytes)
     {

@@ -88,7 +88,9 @@ internal sealed unsafe class FramePool : IDisposable
     /// <summary>Queues a piece of the page table that was just unlinked, to be reused after the current accesses end.</summary>
     public void RetirePiece(long piece) => _retired.Enqueue(new Retired(piece, _readers.Epoch, true));
 
-    /// <summary>Frees the retired memory that was unlinked before every running access began, unless an idle reader holds it.</summary>
+    /// <summary>
+    /// Frees retired memory that was unlinked before the oldest running access began. A frame that an idle reader has pinned stays retired.
+    /// </summary>
     public void FreeRetired()
     {
         if (_retired.Count == 0)

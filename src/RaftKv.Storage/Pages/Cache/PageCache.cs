@@ -31,7 +31,7 @@ internal sealed unsafe class PageCache : IDisposable
     /// <summary>Pages whose only copy is in memory.</summary>
     public DirtyPages Dirty { get; }
 
-    /// <summary>Checksums that pointers do not carry yet.</summary>
+    /// <summary>The checksums that are not yet stored in the pointers to their pages.</summary>
     public PendingChecksums Seals { get; }
 
     /// <summary>The native memory in use for pages and the page table.</summary>
@@ -67,12 +67,12 @@ internal sealed unsafe class PageCache : IDisposable
         return (byte*)frame;
     }
 
-    /// <summary>Reads a page into the cache. Within an access.</summary>
+    /// <summary>Reads a page into the cache. The reader must be pinned.</summary>
     public byte* Load(PagePointer pointer, ReaderSlot reader) => Link(pointer.Page, Read(pointer, reader));
 
     /// <summary>
-    /// Reads an uncached page into a private frame, which the caller passes to <see cref="Adopt"/>, <see cref="Link"/> or <see cref="Drop"/>. Within
-    /// an access.
+    /// Reads an uncached page into a private frame, which the caller passes to <see cref="Adopt"/>, <see cref="Link"/> or <see cref="Drop"/>. The
+    /// reader must be pinned.
     /// </summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader) => _loader.Read(pointer, reader);
 
@@ -131,7 +131,7 @@ internal sealed unsafe class PageCache : IDisposable
     }
 
     /// <summary>
-    /// Marks a spilled page as dirty, so that it stays in memory. Returns false if its frame was evicted in the meantime. Within an access.
+    /// Marks a spilled page as dirty, so that it stays in memory. Returns false if its frame was evicted in the meantime. The reader must be pinned.
     /// </summary>
     /// <param name="page">The page.</param>
     /// <param name="frame">The frame in which the caller found the page.</param>
@@ -186,8 +186,8 @@ internal sealed unsafe class PageCache : IDisposable
     /// Frees the frames of pages that no reader can reach but that remain in the file. Pages that still need writing keep their frames.
     /// </summary>
     /// <remarks>
-    /// A running checkpoint may still reach these pages, but does not read those that are fully written. Without this, each page's first replacement
-    /// after a checkpoint would use an extra frame until the next checkpoint ends.
+    /// A running checkpoint may still reach these pages, but does not read those that are fully written. Without this method, the first change to
+    /// each page after a checkpoint would occupy an extra frame until the next checkpoint ends.
     /// </remarks>
     public void Unload(List<uint> pages)
     {

@@ -12,7 +12,7 @@ internal struct PageEntry
     /// <summary>Address of the page's frame; 0 when it is not cached. Unlinked before the frame is retired.</summary>
     public long Frame;
 
-    /// <summary>Checksum of what this process wrote last at this page; valid while <see cref="Written"/> is not 0.</summary>
+    /// <summary>The checksum of the content that this process last wrote to the page. It is valid while <see cref="Written"/> is not 0.</summary>
     public uint Checksum;
 
     /// <summary>
@@ -27,7 +27,7 @@ internal struct PageEntry
     /// </summary>
     public byte Dirty;
 
-    /// <summary>1 while the file has the page without the checksums of its children, which a checkpoint has yet to add.</summary>
+    /// <summary>1 while the page's copy in the file lacks its children's checksums. A checkpoint adds them later.</summary>
     public byte Unsealed;
 
     /// <summary>Set to 1 on each use. The clock algorithm clears it, and evicts pages where it is 0.</summary>

@@ -3,7 +3,7 @@ namespace RaftKv.Storage.Pages;
 /// <summary>Reads pages into frames, and verifies each page's checksum, number and structure.</summary>
 internal sealed unsafe class PageLoader(Lock cacheLock, PageFile file, PageTable table, FrameAllocator frames, PendingChecksums seals)
 {
-    /// <summary>Reads a page into a private frame. Within an access.</summary>
+    /// <summary>Reads a page into a private frame. The reader must be pinned.</summary>
     public byte* Read(PagePointer pointer, ReaderSlot reader)
     {
         while (true)

@@ -118,7 +118,7 @@ internal sealed unsafe class PageTable : IDisposable
         var root = (PageEntry***)NativeMemory.AllocZeroed(length, (nuint)sizeof(PageEntry**));
         for (uint i = 0; i < _rootLength; i++)
             root[i] = _root[i];
-        // A reader that has checked the old length may already take the new root, and must find it filled.
+        // Fill the new root before publishing it, because a reader that checked the old length may already use it.
         Volatile.WriteBarrier();
         _root = root;
         _roots.Add((long)root);

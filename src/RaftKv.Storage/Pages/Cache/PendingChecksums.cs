@@ -9,7 +9,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     private const byte WrittenNow = 1;
     private const byte WrittenBefore = 2;
 
-    /// <summary>Returns the checksum for a pointer, even if its page was written after the pointer was created. Within an access.</summary>
+    /// <summary>Returns the checksum for a pointer, even if its page was written after the pointer was created. The reader must be pinned.</summary>
     public uint ChecksumOf(PagePointer pointer)
     {
         if (pointer.Checksum != 0)
@@ -18,7 +18,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
         return entry != null && Volatile.Read(ref entry->Written) != 0 ? entry->Checksum : 0;
     }
 
-    /// <summary>Whether a checkpoint has to write the page. Within an access.</summary>
+    /// <summary>Whether a checkpoint has to write the page. The reader must be pinned.</summary>
     public bool NeedsWriting(uint page)
     {
         PageEntry* entry = table.Find(page);
@@ -59,7 +59,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     }
 
     /// <summary>
-    /// Replaces a cached page with a copy that has its children's checksums. After a checkpoint, none of its pages therefore depends on the checksums
+    /// Replaces a cached page with a copy that has its children's checksums. As a result, no page of a completed checkpoint depends on the checksums
     /// kept here.
     /// </summary>
     /// <param name="page">The page, which is dirty.</param>
@@ -78,8 +78,8 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
     }
 
     /// <summary>
-    /// Fills in the checksums of children that were written before the last checkpoint ended, in a page that is still private. It is needed while the
-    /// next checkpoint is running; see <see cref="Age"/>.
+    /// Fills in a private page's checksums for the children that were written before the last checkpoint ended. This is needed while the next
+    /// checkpoint is running; see <see cref="Age"/>.
     /// </summary>
     public void Seal(NodePage page)
     {
@@ -97,7 +97,7 @@ internal sealed unsafe class PendingChecksums(Lock cacheLock, PageTable table, F
         }
     }
 
-    /// <summary>Seals the given new pages of a transaction, if they are in memory. Writer only, within an access.</summary>
+    /// <summary>Seals the given new pages of a transaction, if they are in memory. Writer only, with its reader pinned.</summary>
     public void Seal(List<uint> made)
     {
         foreach (uint page in made)

@@ -44,7 +44,7 @@ internal sealed class ReaderRegistry
         Volatile.Write(ref slot.Taken, 0);
     }
 
-    /// <summary>The oldest snapshot held, or <paramref name="current"/> when none is older.</summary>
+    /// <summary>Returns the oldest snapshot that any reader uses, or <paramref name="current"/> if none is older.</summary>
     public long OldestSnapshot(long current)
     {
         Interlocked.MemoryBarrier();
@@ -53,7 +53,7 @@ internal sealed class ReaderRegistry
         return current;
     }
 
-    /// <summary>The newest snapshot held that is not newer than a transaction; <see cref="ReaderSlot.Idle"/> for none.</summary>
+    /// <summary>Returns the newest snapshot in use at or before the given transaction, or <see cref="ReaderSlot.Idle"/> if there is none.</summary>
     public long NewestSnapshotUpTo(long transaction)
     {
         Interlocked.MemoryBarrier();
@@ -67,7 +67,7 @@ internal sealed class ReaderRegistry
         return newest < 0 ? ReaderSlot.Idle : newest;
     }
 
-    /// <summary>Whether any reader's snapshot is at or after one transaction and before another.</summary>
+    /// <summary>Whether any reader's snapshot is at or after <c>first</c> and before <c>end</c>.</summary>
     public bool HasSnapshotBetween(long first, long end)
     {
         Interlocked.MemoryBarrier();

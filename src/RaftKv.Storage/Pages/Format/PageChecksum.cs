@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Pages;
 
-/// <summary>CRC-32C as the checksum of pages, metas and value runs.</summary>
+/// <summary>CRC-32C as the checksum of pages, meta pages and overflow runs.</summary>
 internal static class PageChecksum
 {
     /// <summary>Computes a checksum for a pointer. It is never 0, which in a pointer means "not written yet".</summary>

@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Pages;
 /// <summary>Reads and writes the pages of one file. Reads are verified against the checksum in the page's pointer.</summary>
 internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : IDisposable
 {
-    /// <summary>Bytes at the head of the file that belong to the two metas.</summary>
+    /// <summary>The number of bytes at the start of the file that hold the two meta pages.</summary>
     public const int MetaAreaBytes = 2 * MetaPage.SlotBytes;
 
     public const int PageSizeMin = 1024;
@@ -30,7 +30,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
 
     public string Name => file.Name;
 
-    /// <summary>The first page that is not covered by the metas.</summary>
+    /// <summary>The first page after the two meta pages.</summary>
     public uint FirstPage => (uint)((MetaAreaBytes + pageSizeBytes - 1) / pageSizeBytes);
 
     public long OffsetOf(uint page) => (long)page * pageSizeBytes;
@@ -44,7 +44,7 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     }
 
     /// <summary>
-    /// Reads referenced bytes without verifying them, which the caller must do. A file that ends before them is reported as damaged.
+    /// Reads bytes without verifying their checksum, which is left to the caller. If the file is too short, it is reported as damaged.
     /// </summary>
     public void ReadUnchecked(long offset, Span<byte> destination)
     {

@@ -7,9 +7,10 @@ namespace RaftKv.Storage.Pages;
 /// </summary>
 /// <remarks>
 /// Every page is exactly one of: reachable from the working root, free, or waiting. A freed page waits for the readers that began before it was
-/// freed. If a checkpoint contains the page, it is then evicted from memory, and also waits for the next durable checkpoint and for any backup of the
-/// last checkpoint. A young page, which was created and freed during a reader's lifetime, does not wait for that reader. Otherwise a store would grow
-/// by everything that is put during a backup. If a checkpoint contains a young page, the page first waits for the next durable checkpoint.
+/// freed. If a checkpoint contains the page, the page is then evicted from memory. It also waits for the next durable checkpoint, and for any backup
+/// of the last checkpoint. A young page, which was created and freed during a reader's lifetime, does not wait for that reader. Otherwise the file
+/// would grow by everything that is written during a backup. If a checkpoint contains a young page, the page first waits for the next durable
+/// checkpoint.
 /// </remarks>
 internal sealed class FreeList
 {
@@ -103,12 +104,12 @@ internal sealed class FreeList
     /// <param name="released">Receives the pages that are free now.</param>
     public void ReclaimYoung(long current, long durableTransaction, ReaderRegistry readers, Func<uint, bool> isHeld, List<uint> released)
     {
-        // Readers are checked second, because a backup of the last checkpoint may begin until the next one is durable.
+        // Check the checkpoint before the readers, because a backup of the last checkpoint may begin until the next checkpoint is durable.
         while (_youngInCheckpoint.TryPeek(out (FreedPages Pages, long Made) oldest) && oldest.Pages.Transaction <= durableTransaction)
             _young.Enqueue(_youngInCheckpoint.Dequeue());
         while (_young.TryPeek(out (FreedPages Pages, long Made) young))
         {
-            // A store check registers as one transaction older than its root.
+            // Subtract 1, because a store check registers its snapshot as one transaction older than its root.
             if (!readers.HasSnapshotBetween(young.Made - 1, young.Pages.Transaction))
                 Release(young.Pages, isHeld, released);
             else if (young.Pages.Transaction > current - YoungTransactions)

@@ -113,7 +113,7 @@ internal sealed class PageBitmap
         return start;
     }
 
-    // Resumes the last search for this length. Otherwise each large value would scan all gaps in the file.
+    // Finds a run of free pages, starting where the last search for this length ended. Otherwise each large value would scan all gaps in the file.
     private uint FindRun(uint length, uint end)
     {
         _lowestRuns ??= new uint[RunLengthsKnown + 1];

@@ -3,12 +3,12 @@ using System.Runtime.ExceptionServices;
 namespace RaftKv.Storage.Pages;
 
 /// <summary>
-/// Writes pages on a background thread, one batch at a time. The writer therefore does not wait for the device, which can be busy for 100 ms. The
-/// writer starts each batch, and any thread can wait for it.
+/// Writes pages on a background thread, one batch at a time. The store's writer therefore does not wait for the device, which can be busy for 100 ms.
+/// The writer starts each batch, and any thread can wait for it.
 /// </summary>
 /// <remarks>
-/// A page with a write in flight is not reused (<see cref="Holds"/>). The writer may still change the page, which makes the write meaningless and
-/// leaves the page dirty. A page also stays dirty if its write fails. The error is reported when a foreground write retries it.
+/// A page with a write in flight is not reused (<see cref="Holds"/>). The writer may still change the page, in which case the write is ignored and
+/// the page stays dirty. A page also stays dirty if its write fails. The error is reported when a foreground write retries it.
 /// </remarks>
 internal sealed unsafe class BackgroundPageWriter : IDisposable
 {

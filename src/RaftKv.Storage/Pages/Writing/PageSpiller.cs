@@ -2,7 +2,7 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>
 /// Keeps a large transaction within the cache budget, by writing its new pages before a checkpoint so that they can be evicted. This is safe because
-/// no durable root reaches them. Writer only, between two changes, within an access.
+/// no durable root reaches them. Writer only, between two changes, with its reader pinned.
 /// </summary>
 internal sealed unsafe class PageSpiller : IDisposable
 {
@@ -61,7 +61,7 @@ internal sealed unsafe class PageSpiller : IDisposable
         _pages.Clear();
         _cache.Dirty.TakeSpillable(_pages, PagesMax, checkpointing);
         SortPages();
-        // After a failed background write, write synchronously once that is necessary, so that the writer gets the error.
+        // After a failed background write, write synchronously when too many pages are dirty, so that the writer gets the error.
         if (_ahead is null || (_ahead.HasFailed && _cache.Dirty.AreTooMany))
             Write();
         else if (_pages.Count > 0)

@@ -12,7 +12,8 @@ internal sealed unsafe class PageStaging(PageFile file, Action<uint, uint>? writ
     private int _count;
 
     /// <summary>
-    /// Returns the buffer for a page, which must be filled before the next call. Staged pages that it does not follow are written first.
+    /// Returns the buffer for a page, which must be filled before the next call. If the page is not adjacent to the staged pages, those are written
+    /// first.
     /// </summary>
     public NodePage Stage(uint page)
     {

@@ -9,8 +9,8 @@ namespace RaftKv.Storage.Trees;
 /// <remarks>Spilled branches are read back one by one, sealed, and rewritten in place.</remarks>
 internal sealed unsafe class CheckpointWriter : IDisposable
 {
-    // The size of each writeback. One is in flight while the next is collected. Writing everything back at once would block the log's flush and all
-    // writers, which doubled the worst latency.
+    // The size of each writeback. One writeback is in flight while the next is collected. Writing everything back at once blocks the log's flush and
+    // all writers, and was measured to double the worst latency.
     private const int BytesWrittenBackTogether = 2 << 20;
 
     private readonly PageFile _file;

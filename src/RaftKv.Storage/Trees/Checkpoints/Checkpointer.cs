@@ -15,7 +15,7 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     private const long BytesCutPerSlice = 1 << 20;
     private const int LeavesAgedPerSlice = 512;
 
-    // While the store is being written, the file is truncated only if the excess is more than the kept size divided by this.
+    // While the store is being written to, the file is truncated only if the excess is more than 1/CutShareMin of the size to keep.
     private const int CutShareMin = 8;
 
     private const int PaceMillisecondsMax = 20;
@@ -61,8 +61,8 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     }
 
     /// <summary>
-    /// Throttles a writer that outpaces the running checkpoint. Once the writes since the checkpoint began would need a long replay, batches are
-    /// limited to <paramref name="bytesMax"/> per second until it finishes. Do not call it inside a transaction.
+    /// Throttles a writer that outpaces the running checkpoint. If the writes since the checkpoint began would take long to replay, batches are
+    /// limited to <paramref name="bytesMax"/> per second until the checkpoint finishes. Do not call it inside a transaction.
     /// </summary>
     /// <param name="bytesMax">
     /// The size at which a checkpoint is due, as <see cref="ReplayCost.InBytes"/>. Throttling starts at 1.5 times this size, or overwrites would be
@@ -183,8 +183,8 @@ internal sealed class Checkpointer(StorePages store, WriterGate writing, TreeShr
     {
         writing.InSlices(store.Reclaim);
         writing.InSlices(TrimTail);
-        // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. The next puts would grow
-        // the file again, and the writer would wait for the device both times.
+        // No durable root reaches the free pages at the end, so the file can be truncated. Under load, keep a small excess. Otherwise the next puts
+        // would grow the file again, and the writer would wait for the device both times.
         writing.InSlices(() => store.File.AllocatedPages > store.Space.PagesKept + (isWrittenTo ? store.Space.PagesKept / CutShareMin : 0)
             && store.File.CutTo(store.Space.PagesKept, BytesCutPerSlice));
     }

@@ -63,7 +63,7 @@ internal readonly unsafe struct NodeEntry
     public static NodeEntry FromBytes(byte* key, int inlineLength, byte* run, byte* payload, int payloadLength, int info)
         => new(null, 0, key, inlineLength, run, payload, payloadLength, info);
 
-    /// <summary>The same child under another entry's key.</summary>
+    /// <summary>Returns an entry with this entry's child and another entry's key.</summary>
     public NodeEntry WithKey(in NodeEntry key)
         => new(key._prefix, key._prefixLength, key._rest, key._restLength, key._run, _payload, PayloadLength, Info);
 
@@ -79,7 +79,9 @@ internal readonly unsafe struct NodeEntry
     }
 
     /// <summary>Copies the key's inline bytes from offset <paramref name="skip"/>, and its run reference.</summary>
-    /// <returns>The copied key bytes, at their source if possible. Reading bytes that were just written in pieces stalls the CPU.</returns>
+    /// <returns>
+    /// The key bytes. The span points to the source if possible, because reading bytes that were just written in pieces stalls the CPU.
+    /// </returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public ReadOnlySpan<byte> CopyStored(int skip, byte* destination)
     {

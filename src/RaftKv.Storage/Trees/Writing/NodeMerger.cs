@@ -40,8 +40,8 @@ internal sealed unsafe class NodeMerger(int pageSizeBytes, NodeBuilder builder, 
     }
 
     /// <summary>
-    /// Removes a child from a branch, and frees the overflow run of the separator that disappears. For the first child, that is the second child's
-    /// key.
+    /// Removes a child from a branch, and frees the overflow run of the separator that disappears. Removing the first child drops the second child's
+    /// separator.
     /// </summary>
     public static void RemoveChild(TreeTransaction transaction, NodePage branch, int index)
     {

@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Trees;
 /// </summary>
 internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, TreePath path, NodeSplitter splitter)
 {
-    // Fewer entries are faster to insert one by one.
+    // The minimum number of entries for a bulk insert. Fewer entries are faster to insert one by one.
     private const int TogetherMin = 4;
 
     // The longest prefix that a page can always use, even with long keys.
@@ -83,8 +83,8 @@ internal sealed class SequenceWriter(int pageSizeBytes, NodeBuilder builder, Tre
         return count;
     }
 
-    // Merges in the entries that sort between the leaf's first and last key, and so share its prefix. Returns 0 if there are too few. It takes at
-    // most one page of entries, so the result fits three pages.
+    // Merges new entries into the leaf if they sort between its first and last key, and so share its prefix. Returns 0 if there are too few. It
+    // merges at most one page of entries, so the result fits in three pages.
     private int Merge(NodePage leaf, ReadOnlySpan<NodeEntry> added)
     {
         int count = FindPlaces(leaf, added);

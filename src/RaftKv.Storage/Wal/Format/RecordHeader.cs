@@ -37,8 +37,8 @@ internal readonly record struct RecordHeader
     private const int IndexOffset = 48;
     private const int TagOffset = 56;
 
-    // Masks for the eight bytes that start at the type. This mask has the bits that are always zero. The next has the type bits, which are never all
-    // zero.
+    // Masks for the eight bytes that start at the type field. NeverSet has the bits that are always zero. TypeField has the type bits, which are
+    // never all zero.
     private static readonly ulong NeverSet = MemoryMarshal.Read<ulong>([0xF0, 0xFC, 0, 0xFF, 0, 0, 0, 0x80]);
     private static readonly ulong TypeField = MemoryMarshal.Read<ulong>([0x0F, 0, 0, 0, 0, 0, 0, 0]);
 
@@ -65,10 +65,10 @@ internal readonly record struct RecordHeader
     /// <summary>Payload bytes before compression.</summary>
     public int RawLength { get; init; }
 
-    /// <summary>Entries ever written for the group, this one included, modulo 2^32.</summary>
+    /// <summary>The total number of entries written for the group, including this record, modulo 2^32.</summary>
     public uint Entries { get; init; }
 
-    /// <summary>States ever written for the group, this one included, modulo 2^32.</summary>
+    /// <summary>The total number of states written for the group, including this record, modulo 2^32.</summary>
     public uint States { get; init; }
 
     public long Group { get; init; }

@@ -15,7 +15,7 @@ internal enum RecordType : byte
     /// <summary>A group's entries up to the index are no longer needed.</summary>
     Release = 3,
 
-    /// <summary>Segments before the sequence in the index are no longer needed.</summary>
+    /// <summary>Segments with a sequence number below the record's index are no longer needed.</summary>
     Oldest = 4,
 
     /// <summary>The first record of a segment. Index: the oldest segment needed. Tag: the header checksum of the previous segment's seal.</summary>

@@ -25,7 +25,9 @@ internal readonly record struct SegmentHeader(long Identity, long Sequence, long
     private const int FileBytesOffset = 32;
     private const int ChecksumOffset = 60;
 
-    /// <summary>Salts the records' checksums. Two segments of one log within 2^32 of each other never share it.</summary>
+    /// <summary>
+    /// Salts the records' checksums. Two segments of a log have different seeds if their sequence numbers are less than 2^32 apart.
+    /// </summary>
     public uint Seed => (uint)Identity ^ (uint)(Identity >> 32) ^ unchecked((uint)Sequence * 0x9E3779B1);
 
     public static string FileName(long sequence) => sequence.ToString("D19", CultureInfo.InvariantCulture) + Suffix;

@@ -10,7 +10,7 @@ internal sealed class DamageList
     /// <summary>How many findings there are.</summary>
     public int Count => _findings.Count;
 
-    /// <summary>Whether any finding at or after an index has an unknown loss.</summary>
+    /// <summary>Whether any finding at or after the given index may have destroyed records that are not identified yet.</summary>
     public bool IsOpenFrom(int first) => _findings.FindIndex(first, finding => !finding.Damage.LossIsKnown) >= 0;
 
     /// <summary>Whether a group's last state is lost.</summary>

@@ -41,13 +41,13 @@ internal sealed class LogExaminer : IDisposable
     public bool IsNew => _candidates.Count == 0
         || (_candidates.Count == 1 && _candidates.TryGetValue(1, out SegmentCandidate? only) && only.IsUnfinished);
 
-    /// <summary>The segments that are needed and can be read, in order; the last one takes the next records.</summary>
+    /// <summary>The readable segments that the log still needs, in order. New records are appended to the last one.</summary>
     public List<Segment> Segments { get; } = [];
 
     /// <summary>The scan of each of the <see cref="Segments"/>.</summary>
     public List<SegmentScan> Scans { get; } = [];
 
-    /// <summary>The oldest segment needed.</summary>
+    /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
     public long Oldest { get; private set; }
 
     public SortedDictionary<long, GroupLog> Groups => _replay.Groups;
@@ -61,7 +61,7 @@ internal sealed class LogExaminer : IDisposable
             ? new WalTornTail(Segments[^1].Name, Scans[^1].End, Math.Max(Scans[^1].LeftoverEnd - Scans[^1].End, RecordHeader.Bytes))
             : null;
 
-    /// <summary>The header checksum of the last record before the last segment; 0 when that is the first.</summary>
+    /// <summary>The header checksum of the last record before the last segment; 0 if there is only one segment.</summary>
     public uint SealChecksum => Scans.Count > 1 ? Scans[^2].Chain : 0;
 
     public void Dispose()
@@ -132,7 +132,7 @@ internal sealed class LogExaminer : IDisposable
             candidate.BeginToRead();
     }
 
-    /// <summary>Whether a segment's intact start record does not match the previous segment's intact seal.</summary>
+    /// <summary>Whether a segment's start record and the previous segment's seal are both intact, but do not match.</summary>
     private bool BreaksTheChain(long sequence, SegmentScan scan)
     {
         if (Segments.Count == 0 || Segments[^1].Header.Sequence != sequence - 1 || !Scans[^1].IsSealed || scan.Records.Count == 0)
@@ -170,7 +170,7 @@ internal sealed class LogExaminer : IDisposable
         }
     }
 
-    /// <summary>The oldest segment needed and the latest one with records.</summary>
+    /// <summary>Returns the sequence numbers of the oldest segment that is still needed, and of the newest segment that has records.</summary>
     private (long Oldest, long Latest) FindBounds()
     {
         long latest = 0;

@@ -2,9 +2,9 @@ namespace RaftKv.Storage.Wal;
 
 /// <summary>Rebuilds the groups from the records, in order, and uses the records' counters to determine what damage destroyed.</summary>
 /// <remarks>
-/// Every record carries its group's entry and state counters. If the counter of the entry at index i shows k missing entries, the last of them had
-/// index i - 1. Each missing entry either followed its predecessor or replaced a suffix, so none is below i - k. All entries from i - k to i - 1 are
-/// therefore treated as lost. That is exact unless a replacement was lost.
+/// Every record carries its group's entry and state counters. Suppose the counter of the entry at index i shows that k entries are missing. The last
+/// of them had index i - 1. Each one either followed its predecessor or overwrote the end of the log, so none had an index below i - k. All entries
+/// from i - k to i - 1 are therefore treated as lost. That range is exact unless one of the missing entries overwrote others.
 /// </remarks>
 internal sealed class LogReplay
 {
@@ -22,7 +22,7 @@ internal sealed class LogReplay
 
     public DamageList Damage { get; } = new();
 
-    /// <summary>Groups whose last entries or state may be lost without a trace, in ascending order.</summary>
+    /// <summary>The groups that may have undetectably lost their last entries or their state, in ascending order.</summary>
     public List<long> Doubtful =>
         [.. Groups.Keys.Where(group => Damage.LacksState(group) || Damage.IsOpenFrom(_toldAt.GetValueOrDefault(group)))];
 
@@ -87,7 +87,7 @@ internal sealed class LogReplay
                 break;
             case RecordType.State:
                 SetState(Group(header.Group), record);
-                // A state record counts the earlier entries but does not identify them, so the group stays doubtful if any are missing.
+                // A state record counts the earlier entries but does not identify them, so it confirms the group only if none is missing.
                 if (header.Entries == Group(header.Group).Entries)
                     _toldAt[header.Group] = Damage.Count;
                 break;

@@ -5,14 +5,14 @@ internal sealed class RecoveredLog
 {
     public required long Identity { get; init; }
 
-    /// <summary>The segments needed, in order; the last one takes the next records.</summary>
+    /// <summary>The segments that the log still needs, in order. New records are appended to the last one.</summary>
     public required List<Segment> Segments { get; init; }
 
     public required SortedDictionary<long, GroupLog> Groups { get; init; }
 
     public required SegmentFiles Files { get; init; }
 
-    /// <summary>The oldest segment needed.</summary>
+    /// <summary>The sequence number of the oldest segment that the log still needs.</summary>
     public required long Oldest { get; init; }
 
     /// <summary>Where the next record goes in the last segment.</summary>
@@ -24,10 +24,10 @@ internal sealed class RecoveredLog
     /// <summary>Where leftovers of an unfinished write end; they are zeroed before anything is appended.</summary>
     public required long LeftoverEnd { get; init; }
 
-    /// <summary>Whether the last segment has its first records.</summary>
+    /// <summary>Whether the last segment's start records have been written.</summary>
     public required bool IsStarted { get; init; }
 
-    /// <summary>Whether the last segment's first records are damaged, so that the groups' states may exist only in earlier segments.</summary>
+    /// <summary>Whether the last segment's start records are damaged, so that the groups' states may exist only in earlier segments.</summary>
     public bool HasDamagedStart { get; init; }
 
     /// <summary>The header checksum of the seal of the segment before the last.</summary>

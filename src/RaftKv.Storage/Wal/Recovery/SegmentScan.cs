@@ -16,7 +16,7 @@ internal sealed class SegmentScan
     /// <summary>The records of whole batches, in order.</summary>
     public required List<ScannedRecord> Records { get; init; }
 
-    /// <summary>Damage with acknowledged records after it, in order.</summary>
+    /// <summary>The damaged ranges that are followed by acknowledged records, in order.</summary>
     public required List<DamagedRange> Damage { get; init; }
 
     /// <summary>Where the next record goes.</summary>
@@ -32,7 +32,7 @@ internal sealed class SegmentScan
     public required bool IsTorn { get; init; }
 
     /// <summary>
-    /// Whether a read error occurred at <see cref="End"/> or where the last batch breaks off. A durable record may then be hidden there.
+    /// Whether a read error occurred at <see cref="End"/> or where the last incomplete batch ends. The unreadable bytes may hold a durable record.
     /// </summary>
     public required bool EndsUnread { get; init; }
 

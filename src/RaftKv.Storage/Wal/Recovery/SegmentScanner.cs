@@ -4,9 +4,9 @@ namespace RaftKv.Storage.Wal;
 
 /// <summary>Reads a segment from its start, and distinguishes a torn write from damage.</summary>
 /// <remarks>
-/// A write starts only after the previous write was flushed. If any record of a later write follows a bad range, that range was once durable, so it
-/// is damage. If nothing follows, or only parts of the same write, the write was never acknowledged. It is then a torn write, and the log ends at the
-/// last complete batch.
+/// A write starts only after the previous write was flushed. So if a record of a later write follows an invalid range, that range was once durable,
+/// and has been damaged. If nothing follows, or only parts of the same write, the write was never acknowledged. It is then a torn write, and the log
+/// ends at the last complete batch.
 /// </remarks>
 internal sealed class SegmentScanner
 {

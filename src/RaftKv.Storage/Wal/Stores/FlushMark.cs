@@ -4,13 +4,13 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>
-/// Records outside an <see cref="ILogStore"/> how many flushes it has completed. A store that comes back with fewer has lost acknowledged
-/// changes, although all that it still holds is consistent.
+/// Records in a separate file how many flushes an <see cref="ILogStore"/> has completed. A store that reports fewer flushes after a restart has lost
+/// acknowledged changes, even if its remaining data is consistent.
 /// </summary>
 /// <remarks>
-/// Every flush is recorded before it is acknowledged, so the record is exact after a crash of the process. The file itself is flushed only
-/// every <see cref="FlushEvery"/> times, because that doubles the cost of a write. Those flushes alternate between two blocks, and the other
-/// records go to a third, so that a torn write destroys no more than itself.
+/// Every flush is recorded before it is acknowledged, so the record is exact after a crash of the process. The file itself is flushed only once per
+/// <see cref="FlushEvery"/> records, because flushing it doubles the cost of a write. Flushed records alternate between two blocks, and the other
+/// records go to a third block, so that a torn write cannot destroy the last flushed record.
 /// </remarks>
 internal sealed class FlushMark : IDisposable
 {
@@ -29,7 +29,7 @@ internal sealed class FlushMark : IDisposable
     // The block with the older record, which the next flushed record overwrites.
     private int _olderBlock;
 
-    /// <summary>Reads the record for a log. A missing or damaged file, or that of another log, counts as no flushes.</summary>
+    /// <summary>Reads the record for a log. A missing or damaged file, or a file of another log, counts as 0 flushes.</summary>
     public FlushMark(IStorageDirectory directory, long identity)
     {
         (_directory, _identity) = (directory, identity);

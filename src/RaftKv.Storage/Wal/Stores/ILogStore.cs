@@ -7,14 +7,14 @@ namespace RaftKv.Storage.Wal;
 /// can come from any thread, and may block. No read occurs between a change and the next <see cref="Flush"/>. A read can throw
 /// <see cref="InvalidDataException"/> to report damaged data. Any other exception stops the member, and only <see cref="IDisposable.Dispose"/> is
 /// called after it. Disposing must discard the changes that were not flushed. </para> <para> The member counts the flushes in its data directory, so
-/// it detects a store that has lost its last flushes. After a power failure, the count may lack up to 16 of the latest flushes. </para> <para>Test
-/// your implementation with <c>LogStoreConformance</c> in RaftKv.Testing.</para>
+/// it detects a store that has lost its last flushes. After a power failure, the count may be up to 16 flushes behind. </para> <para>Test your
+/// implementation with <c>LogStoreConformance</c> in RaftKv.Testing.</para>
 /// </remarks>
 public interface ILogStore : IDisposable
 {
     /// <summary>Adds an entry after the group's last one.</summary>
     /// <param name="group">The group.</param>
-    /// <param name="index">One more than that of the last entry. If the group has none, any index above all that were released.</param>
+    /// <param name="index">The last entry's index plus one. If the group has no entries, any index above the released ones.</param>
     /// <param name="entry">Never empty; valid only during the call.</param>
     void Append(long group, long index, ReadOnlySpan<byte> entry);
 

@@ -77,7 +77,7 @@ internal static class StoreRecords
         return record;
     }
 
-    /// <summary>0 when the record is missing or damaged.</summary>
+    /// <summary>Decodes the flush count. Returns 0 if the record is missing or damaged.</summary>
     public static long ReadCount(byte[]? record) => IsSound(record, ChecksumBytes + sizeof(long), CountGroup, 0) ? Number(record, ChecksumBytes) : 0;
 
     private static long Number(ReadOnlySpan<byte> record, int at) => BinaryPrimitives.ReadInt64LittleEndian(record[at..]);

@@ -27,7 +27,9 @@ internal sealed class StoreScan(GuardedStore store)
         throw new WalFormatException(new WalDamage(WalDamageKind.NewerFormat, store.Name, 0, 0, what, [], false));
     }
 
-    /// <summary>Compares the store with a mark. If it has lost flushes, any group may lack entries or have an old hard state.</summary>
+    /// <summary>
+    /// Compares the store's flush count with the recorded one. If the store has lost flushes, any group may lack entries or have an old hard state.
+    /// </summary>
     public void Compare(FlushMark mark, long[] groups)
     {
         if (store.CountFlushes(mark) is not (> 0 and var lost))

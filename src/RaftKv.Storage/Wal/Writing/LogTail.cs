@@ -5,7 +5,7 @@ namespace RaftKv.Storage.Wal;
 /// </summary>
 internal sealed class LogTail
 {
-    // The largest write that triggers zeroing ahead. Larger writes amortize the cost of new blocks on their own.
+    // The largest write that triggers WriteZerosAhead. Larger writes amortize the cost of new blocks on their own.
     private const int ShortWriteBytesMax = 16 << 10;
 
     private static readonly byte[] Zeros = new byte[128 << 10];
@@ -32,7 +32,7 @@ internal sealed class LogTail
 
     public uint Chain { get; private set; }
 
-    /// <summary>Whether the segment has its first records, which repeat the groups' states.</summary>
+    /// <summary>Whether the segment's start records, which repeat the groups' states, have been written.</summary>
     public bool IsStarted { get; private set; }
 
     /// <summary>The header checksum of the seal of the segment before.</summary>
@@ -53,13 +53,15 @@ internal sealed class LogTail
         _dirtyEnd = Position;
     }
 
-    /// <summary>Fills in the fields that depend on the tail: each record's chain, offset and checksum, and the end-of-batch flags.</summary>
+    /// <summary>
+    /// Fills in the fields that depend on the tail: each record's link to the previous checksum, its offset and checksum, and the end-of-batch flags.
+    /// </summary>
     /// <param name="records">Encoded records of whole batches.</param>
     /// <param name="batchEnds">Offsets in <paramref name="records"/> after the last record of each batch, ascending.</param>
     /// <param name="pending">Counts the groups' records.</param>
     /// <param name="start">Where the records begin in their write.</param>
-    /// <param name="chain">The chain before the records.</param>
-    /// <returns>The chain after the records.</returns>
+    /// <param name="chain">The header checksum of the preceding record.</param>
+    /// <returns>The header checksum of the last record.</returns>
     public uint Stamp(Span<byte> records, List<int> batchEnds, PendingGroups pending, int start, uint chain)
     {
         int batch = 0;
@@ -109,8 +111,8 @@ internal sealed class LogTail
     }
 
     /// <summary>Makes what was written durable.</summary>
-    /// <param name="length">Bytes of all its records.</param>
-    /// <param name="chain">The chain after the last of them.</param>
+    /// <param name="length">The total size of the written records.</param>
+    /// <param name="chain">The header checksum of the last record.</param>
     public void Commit(int length, uint chain)
     {
         Segment.File.Flush();

@@ -114,8 +114,8 @@ internal sealed class LinearizationSearch<TState, TCall, TAnswer>
         return true;
     }
 
-    // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous such call. In the second
-    // case, the path without the previous call reaches the same state, and has at least the same choices.
+    // Prunes a call with an unknown outcome in two cases: it changes nothing, or it overwrites the effect of the previous call with an unknown
+    // outcome. In the second case, the path without that previous call reaches the same state, and has at least the same choices.
     private bool ExplainsNothing(int call, TState state, TState next) => next.Equals(state)
         || (_chosen.TryPeek(out Choice last) && last.Begin is null && _model.Apply(last.Before, _calls[call].Call, out _).Equals(next));
 

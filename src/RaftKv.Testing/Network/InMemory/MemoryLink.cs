@@ -38,7 +38,7 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
         _queue.Writer.TryComplete();
         while (_queue.Reader.TryRead(out _))
         {
-            // Dropped.
+            // The message is dropped.
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
         }
         catch (OperationCanceledException)
         {
-            // The sender stops.
+            // The sender is stopping.
         }
     }
 }

@@ -41,7 +41,7 @@ public sealed class SimulatedNetwork
     /// <summary>How messages are treated from now on.</summary>
     public NetworkFaults Faults { get; set; } = NetworkFaults.None;
 
-    /// <summary>A member that is connected only to one other member, or null. That link ignores cuts and clogs.</summary>
+    /// <summary>A member that can reach only one other member, or null. <c>Cut</c> and <c>Clog</c> do not affect that link.</summary>
     internal (NodeId Member, NodeId Only)? Quarantine { get; set; }
 
     /// <summary>If set, decides whether a member may send its snapshot to another.</summary>

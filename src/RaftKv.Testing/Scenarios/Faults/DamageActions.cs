@@ -7,10 +7,10 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>The scenario steps that damage a member's stored data, as far as the fault atlas allows.</summary>
+/// <summary>The scenario steps that damage a member's stored data, within the limits of the FaultAtlas.</summary>
 /// <remarks>
-/// Only detectable damage is done to a log. A damaged or lost last batch looks like a write that a crash interrupted. No replication protocol
-/// tolerates a member that has unknowingly lost what it acknowledged.
+/// Only detectable damage is done to a log. The last batch is never damaged, because that would look like a write that a crash interrupted. No
+/// replication protocol tolerates a member that has unknowingly lost what it acknowledged.
 /// </remarks>
 /// <param name="cluster">The cluster.</param>
 /// <param name="atlas">Decides how much damage the cluster tolerates.</param>
@@ -165,8 +165,8 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
         Await(node, acknowledged, leader, status.Term, RecogniseTicksMax);
     }
 
-    // Checks the member on every tick. If the copy predates the recording of the member's incarnation, the member just catches up from the leader. If
-    // that leader is lost first, the rollback becomes undetectable, so the disk is wiped.
+    // Checks the rolled-back member on every tick. If the copy is from before the member's incarnation was recorded, the member just catches up from
+    // the leader. If the leader is lost before the rollback is detected, it becomes undetectable, so the disk is wiped.
     private void Await(SimulatedNode node, LogIndex acknowledged, SimulatedNode leader, Term term, int ticks) =>
         cluster.Events.After(cluster.Options.TickMicros, () => Guard(node, acknowledged, leader, term, ticks));
 

@@ -37,7 +37,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   part bits         partition the members in the bit mask from the others
 ///   clog a b          hold back the messages from a to b
 ///   reject a b        a firewall rejects the traffic between a and b
-///   mend              end the five faults above
+///   mend              heal the five kinds of fault above
 ///   refuse a b        refuse one connection from a to b, although b is running
 ///   weather loss repeat late corrupt delay    four probabilities per mille, and the maximum delay in microseconds
 ///   narrow n rate     limit the links of n to this many bytes per second, until the final healing
@@ -315,7 +315,8 @@ internal sealed class FaultActions
         Start(node);
     }
 
-    // Cancels the operation countdowns of the previous run. The flush countdown stays, because a start performs few flushes.
+    // Starts a member, and cancels the power failures that were scheduled by operation count. One scheduled by flush count stays, because a start
+    // performs few flushes.
     private void Revive(SimulatedNode node)
     {
         DiskPlan disk = Plan(node);

@@ -26,7 +26,7 @@ internal sealed class FaultAtlas
     // The members whose state machine applied a corrupted command, each with the first such index.
     private readonly SortedDictionary<NodeId, LogIndex> _distorted = [];
 
-    // The members that are fetching a snapshot from a distorted member.
+    // The members that are fetching a snapshot from a member whose state has diverged.
     private readonly SortedSet<NodeId> _infected = [];
     private readonly SortedDictionary<NodeId, long> _distortions = [];
     private readonly SortedSet<NodeId> _leaving = [];
@@ -51,7 +51,7 @@ internal sealed class FaultAtlas
     /// <summary>The members whose stored state was damaged or lost. They may refuse to work, but must never give wrong results.</summary>
     public IReadOnlyCollection<NodeId> Damaged => _damaged.Keys;
 
-    /// <summary>Whether a member's stored state was damaged or lost, and it has not been admitted with another disk since.</summary>
+    /// <summary>Whether a member's stored state was damaged or lost, and the cluster has not accepted a new disk for it since.</summary>
     public bool IsDamaged(NodeId member) => _damaged.ContainsKey(member) || _distorted.ContainsKey(member);
 
     /// <summary>Whether the files on a member's current disk are damaged. A replacement disk starts out undamaged.</summary>
@@ -68,8 +68,8 @@ internal sealed class FaultAtlas
     public long Distortions(NodeId member) => _distortions.GetValueOrDefault(member);
 
     /// <summary>
-    /// Whether so many voters were ever distorted or damaged that their digests of a slice may have no majority. A repaired member's old digest stays
-    /// in effect until its next one arrives.
+    /// Whether so many voters have ever diverged or been damaged that no majority may agree on the digest of a slice of the state. Repaired members
+    /// count too, because a member's old digest stays in effect until its next digest arrives.
     /// </summary>
     public bool MayBeDisputed
     {
@@ -88,7 +88,7 @@ internal sealed class FaultAtlas
     /// <summary>Like <c>IsReplaced</c>, but also true if the new disk was damaged afterwards.</summary>
     public bool HasLostDisk(NodeId member) => _lostDisks.Contains(member);
 
-    /// <summary>The members whose disks were replaced, and that have not been admitted with the new ones yet.</summary>
+    /// <summary>The members whose disks were replaced, and whose new disks the cluster has not accepted yet.</summary>
     public IEnumerable<NodeId> Awaited => _damaged.Where(member => member.Value).Select(member => member.Key)
         .Where(member => _settled.IncarnationOf(member) != _cluster.Node(member).Incarnation);
 
@@ -106,7 +106,7 @@ internal sealed class FaultAtlas
     public bool HasChanged { get; private set; }
 
     /// <summary>
-    /// The quorum that must stay available while all other members are stopped. None of its members may be distorted in the meantime.
+    /// The quorum that must stay available while all other members are stopped. The state of its members must not be corrupted in the meantime.
     /// </summary>
     public IReadOnlyList<NodeId> Spared { get; set; } = [];
 
@@ -124,7 +124,7 @@ internal sealed class FaultAtlas
     public bool MayHaveLeft(NodeId node) => _leaving.Contains(node);
 
     /// <summary>
-    /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe so.
+    /// Whether a node was a member in any settled configuration. A node whose addition was overwritten in the log may wrongly believe that it was.
     /// </summary>
     public bool WasMember(NodeId node) => _wereMembers.Contains(node);
 
@@ -141,7 +141,8 @@ internal sealed class FaultAtlas
     }
 
     /// <summary>
-    /// Marks a member as distorted. This requires that the members eventually compare their states, and that a quorum keeps the correct state.
+    /// Records that a member applies a corrupted command. This is allowed only if the members eventually compare their states, and a quorum keeps the
+    /// correct state.
     /// </summary>
     public bool TryDistort(NodeId member, LogIndex index)
     {
@@ -153,7 +154,7 @@ internal sealed class FaultAtlas
         return true;
     }
 
-    /// <summary>Whether a member may send its snapshot to another. A distorted snapshot distorts its receiver too.</summary>
+    /// <summary>Whether a member may send its snapshot to another. A snapshot of a diverged state makes its receiver diverge too.</summary>
     public bool MayGive(NodeId from, NodeId to)
     {
         if (!_distorted.TryGetValue(from, out LogIndex index))
@@ -173,7 +174,7 @@ internal sealed class FaultAtlas
     }
 
     /// <summary>
-    /// Records that a member restarted from its last checkpoint. A distortion after that checkpoint is undone by replaying the log.
+    /// Records that a member restarted from its last checkpoint. Replaying the log undoes any corruption after that checkpoint.
     /// </summary>
     public void Opened(SimulatedNode node)
     {
@@ -184,8 +185,8 @@ internal sealed class FaultAtlas
 
     /// <summary>
     /// Marks a member's disk as lost. As for damage, an intact quorum must remain. Every voter must also have recorded the member's incarnation, or
-    /// it could not detect the new disk (docs/internals/divergence.md). The state machine must support snapshots, because the log may no longer begin
-    /// at its first entry.
+    /// that voter could not detect the new disk (docs/internals/divergence.md). The state machine must support snapshots, because the log may no
+    /// longer begin at its first entry.
     /// </summary>
     public bool TryWipe(SimulatedNode node)
     {
@@ -248,7 +249,7 @@ internal sealed class FaultAtlas
         _wereMembers.UnionWith(now.Members());
         foreach (NodeId member in _damaged.Keys.ToArray())
         {
-            // A member is intact again once all voters have recorded its new disk. A voter that has not would refuse to vote for it.
+            // A member is intact again once all voters have recorded its new disk. A voter without that record would refuse to vote for the member.
             bool isWhole = _damaged[member] && isHeldByAll && _cluster.Network.Quarantine?.Member != member
                 && now.IsMember(member) && now.IncarnationOf(member) == _cluster.Node(member).Incarnation;
             if (isWhole)

@@ -24,7 +24,7 @@ internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas at
             throw new SimulationException($"Member {node.Id} cannot take the state of member {from}: {reason.Message}", reason);
     }
 
-    // A rebuild from the other members must not hide corruption that the store itself caused.
+    // Checks that a store is found corrupt only after injected damage. Otherwise a rebuild from the other members could hide a bug in the store.
     private void SetAside(SimulatedNode node, StorageCorruptException damage)
     {
         if (!faults.IsExcused(node, damage))
@@ -59,7 +59,7 @@ internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas at
             return;
         if (reason.Error == RaftKvError.FormatNotSpoken && !node.Speaks.Covers(cluster.Checks.NewestFormat))
             return;
-        // A distorted member may stop: it was distorted repeatedly, or its state machine threw on the corrupted command.
+        // A diverged member may stop, if it was corrupted repeatedly or if its state machine threw on the corrupted command.
         bool isOfState = node.IsIsolated || (node.MachineFailure is { } failure && ReferenceEquals(reason.InnerException, failure));
         if (reason.Error == RaftKvError.Faulted && atlas.IsDistorted(node.Id) && isOfState)
             return;

@@ -5,7 +5,7 @@ using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Scenarios;
 
-/// <summary>The scenario steps that change the membership or the log format, as far as the fault atlas allows.</summary>
+/// <summary>The scenario steps that change the membership or the log format, within the limits of the FaultAtlas.</summary>
 /// <param name="cluster">The cluster.</param>
 /// <param name="atlas">Decides which changes the cluster tolerates.</param>
 internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atlas)

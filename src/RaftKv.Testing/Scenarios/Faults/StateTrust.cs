@@ -4,8 +4,8 @@ using RaftKv.Testing.World;
 namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
-/// Tracks whether a member's response can be trusted. It cannot if the member's state was silently distorted during the call. A member that knows of
-/// its distortion must not respond at all.
+/// Tracks whether a member's response can be trusted. It cannot be trusted if the member's state was silently corrupted during the call. A member
+/// that knows that its state has diverged must not respond at all.
 /// </summary>
 internal sealed class StateTrust
 {
