@@ -11,7 +11,7 @@ namespace RaftKv.Client.Tests;
 public sealed class BurstTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task Callers_get_a_lock_in_order_and_few_of_them_have_a_key(Home home)
+    public async Task Callers_get_a_lock_in_order_and_only_a_few_have_a_key_at_once(Home home)
     {
         await using RaftKvClient client = new($"{await homes.AddressAsync(home)}");
         LockOptions options = new() { TimeToLive = Homes.LeaseTime };
@@ -43,7 +43,7 @@ public sealed class BurstTests(Homes homes)
     }
 
     [Fact]
-    public async Task Few_of_the_candidates_of_an_election_and_of_the_callers_of_a_semaphore_have_a_key()
+    public async Task Only_a_few_election_candidates_or_semaphore_callers_have_a_key_at_once()
     {
         await using RaftKvClient client = new($"{await homes.AddressAsync(Home.Server)}");
         WaitOptions options = new() { TimeToLive = Homes.LeaseTime };

@@ -32,7 +32,7 @@ public sealed class FailureTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_lost_response_makes_a_write_unknown_and_a_read_is_retried_on_another_endpoint(Home home)
+    public async Task A_lost_response_leaves_a_write_in_doubt_but_a_read_is_retried(Home home)
     {
         Uri live = await homes.AddressAsync(home);
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, live.Port), seed: 1);

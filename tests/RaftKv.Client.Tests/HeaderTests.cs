@@ -12,7 +12,7 @@ public sealed class HeaderTests(Homes homes)
 
     [Long]
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
-    public async Task A_revocation_has_the_revision_of_its_deletions(Home home)
+    public async Task A_lease_revocation_returns_the_revision_that_deleted_its_keys(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(home));

@@ -12,7 +12,7 @@ public sealed class HoldTests(Homes homes)
     private static readonly string[] Kinds = ["lock", "shared", "semaphore", "election", "queue"];
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_holder_whose_key_is_deleted_is_told(Home home)
+    public async Task A_holder_is_notified_when_its_key_is_deleted(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await Task.WhenAll(Kinds.Select(kind => HoldAsync(store, kind, $"deleted-{kind}", async held =>
@@ -26,7 +26,7 @@ public sealed class HoldTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_holder_whose_key_is_taken_off_its_lease_writes_no_more(Home home)
+    public async Task A_holder_cannot_write_after_its_key_is_detached_from_its_lease(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         LockHandle held = await store.Locks.AcquireAsync("overwritten", new LockOptions { TimeToLive = Long });
@@ -39,7 +39,7 @@ public sealed class HoldTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Other_keys_below_a_name_keep_nobody_out(Home home)
+    public async Task Unrelated_keys_under_a_lock_name_are_not_treated_as_holders_or_waiters(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         PutOptions leased = new() { Lease = (await store.Leases.GrantAsync(Long)).Id };

@@ -8,7 +8,7 @@ namespace RaftKv.Client.Tests;
 public sealed class LeaseTests(Homes homes)
 {
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_lease_takes_its_keys_with_it(Home home)
+    public async Task Revoking_a_lease_deletes_its_keys(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         LeaseGrant grant = await store.Leases.GrantAsync(TimeSpan.FromMinutes(2));
@@ -33,7 +33,7 @@ public sealed class LeaseTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_lock_goes_from_holder_to_holder(Home home)
+    public async Task A_lock_has_one_holder_at_a_time_with_increasing_fencing_tokens(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long last;
@@ -55,7 +55,7 @@ public sealed class LeaseTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task One_leads_at_a_time_and_observers_see_who(Home home)
+    public async Task Candidates_lead_one_at_a_time_and_GetLeader_returns_the_current_leader(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         List<string> turns = [];
@@ -73,7 +73,7 @@ public sealed class LeaseTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Nobody_who_counts_is_given_the_same_number(Home home)
+    public async Task Concurrent_counter_increments_return_distinct_values(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long[] numbers = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => store.Counters.AddAsync("count").AsTask()));

@@ -26,7 +26,7 @@ public sealed class OptimisticRangeTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task An_insert_a_change_and_a_deletion_conflict_with_a_large_range_and_other_writes_do_not(Home home)
+    public async Task Inserts_updates_and_deletes_inside_a_large_range_conflict_but_writes_outside_do_not(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         foreach (int[] numbers in Enumerable.Range(0, 1000).Chunk(100))

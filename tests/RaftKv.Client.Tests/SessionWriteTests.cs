@@ -54,7 +54,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task An_optimistic_transaction_whose_large_conflict_is_lost_runs_again()
+    public async Task An_optimistic_transaction_retries_when_its_large_conflict_response_is_lost()
     {
         IKeyValueStore direct = await homes.OpenAsync(Home.Server);
 
@@ -95,7 +95,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_large_queue_item_whose_response_is_lost_is_taken_all_the_same()
+    public async Task A_large_queue_item_is_delivered_even_if_the_claim_response_is_lost()
     {
         IKeyValueStore direct = await homes.OpenAsync(Home.Server);
         await direct.Queues.EnqueueAsync("once/queue", new byte[2000]);
@@ -119,7 +119,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_write_in_doubt_whose_session_is_evicted_is_unknown_and_not_applied_again()
+    public async Task A_write_retried_after_session_eviction_has_an_unknown_outcome_and_is_not_reapplied()
     {
         RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(
             () => LoseAnswerAsync("once/doubt", static client => client.PutAsync("once/doubt", "new"), ForgetSessionsAsync));
@@ -219,7 +219,7 @@ public sealed class SessionWriteTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_write_with_an_invalid_session_slot_fails_alone_and_one_with_PrevKv_ends_the_stream()
+    public async Task An_invalid_session_slot_fails_one_write_but_PrevKv_fails_the_whole_stream()
     {
         using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));
         using AsyncDuplexStreamingCall<WriteBatch, ResultBatch> call = new Writes.WritesClient(channel).Stream();

@@ -13,7 +13,7 @@ public sealed class TimeToLiveTests(Homes homes)
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Every_way_to_put_gives_each_key_its_own_time(Home home)
+    public async Task Every_put_API_gives_each_key_its_own_TTL(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         JsonTypeInfo<int> number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
@@ -40,7 +40,7 @@ public sealed class TimeToLiveTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_key_expires_unless_a_later_put_replaces_its_time(Home home)
+    public async Task A_key_expires_unless_a_later_put_removes_its_TTL(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         // A call on a busy machine may take longer than this, and is then refused.
@@ -63,7 +63,7 @@ public sealed class TimeToLiveTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task A_time_that_is_out_of_range_or_contradicts_a_lease_is_refused(Home home)
+    public async Task A_TTL_that_is_out_of_range_or_combined_with_a_lease_is_rejected(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         (PutOptions Options, RequestError Error)[] cases =

@@ -14,7 +14,7 @@ public sealed partial class TypedTests(Homes homes)
 
     [Long]
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task Transfers_at_the_same_time_keep_the_sum_in_at_most_three_attempts_each(Home home)
+    public async Task Concurrent_transfers_preserve_the_total_and_average_at_most_three_attempts(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         for (int i = 0; i < 3; i++)
@@ -41,7 +41,7 @@ public sealed partial class TypedTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task An_attempt_sees_one_revision_and_its_own_writes_and_runs_again_if_what_it_read_has_changed(Home home)
+    public async Task An_optimistic_transaction_sees_one_revision_plus_its_own_writes_and_retries_on_conflict(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.PutAsync("one/a", "old");
@@ -68,7 +68,7 @@ public sealed partial class TypedTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task An_attempt_whose_revision_is_compacted_runs_again(Home home)
+    public async Task An_optimistic_transaction_retries_when_its_revision_is_compacted(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         bool isFirst = true;
@@ -85,7 +85,7 @@ public sealed partial class TypedTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task One_key_is_made_changed_and_deleted_and_keeps_its_lease(Home home)
+    public async Task UpdateAsync_creates_changes_and_deletes_a_key_and_preserves_its_lease(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => store.UpdateAsync("short", Type, static old => new((old?.Cents ?? 0) + 1)).AsTask()));

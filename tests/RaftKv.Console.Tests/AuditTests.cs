@@ -51,7 +51,7 @@ public sealed class AuditTests : IDisposable
     [InlineData("""{"key":"\ud800"}""")]
     [InlineData("""{"\ud800":1}""")]
     [InlineData("""{"a\nb":1,"text":"value"}""")]
-    public async Task A_denied_change_is_recorded_whatever_its_body_is(string body)
+    public async Task A_denied_change_is_audited_regardless_of_its_request_body(string body)
     {
         await using ConsoleHost host = await StartAsync();
         using StringContent content = new(body);
@@ -63,7 +63,7 @@ public sealed class AuditTests : IDisposable
     }
 
     [Fact]
-    public void Text_from_a_user_cannot_leave_its_quotes_or_its_line()
+    public void Quotes_and_control_characters_in_audited_text_are_escaped()
     {
         AuditTarget target = new();
         target.AddText("key", [.. Encoding.UTF8.GetBytes("ü{0}\" user=\"root\\\r\n\u001b[2J\u202e\u2028"), 0xff]);

@@ -130,7 +130,7 @@ public sealed class DiagnosisTests
     [InlineData("a", "b", false)]
     [InlineData("---", "a", false)]
     [InlineData("aaa", "-", false)]
-    public void A_zone_with_a_quorum_is_reported_only_if_a_learner_could_spread_the_voters(string voters, string learners, bool isReported)
+    public void A_quorum_in_one_zone_is_reported_only_if_promoting_a_learner_would_help(string voters, string learners, bool isReported)
     {
         string zones = voters + learners;
         ClusterFacts facts = new()

@@ -33,7 +33,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     [Theory]
     [InlineData("127.0.0.1")]
     [InlineData("localhost")]
-    public async Task The_application_is_served_at_its_urls_and_the_API_is_not(string host)
+    public async Task The_application_URLs_serve_the_application_but_not_the_etcd_API(string host)
     {
         await using WebApplication app =
             await StartAsync([$"--urls=http://{host}:{_own}"], static kestrel => kestrel.Limits.MaxRequestBodySize = 100);
@@ -77,7 +77,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task HTTPS_in_the_endpoint_defaults_secures_the_URLs_and_also_the_API_if_it_is_added_later(bool isApiAddedLater)
+    public async Task HTTPS_endpoint_defaults_apply_to_the_API_only_if_it_is_added_after_them(bool isApiAddedLater)
     {
         using CertificateFolder files = new();
         using X509Certificate2 certificate = files.Load("server");

@@ -49,7 +49,7 @@ public sealed class BackupEncryptionTests : IDisposable
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(true, true)]
-    public async Task A_download_from_an_application_is_encrypted_once_if_the_member_or_the_tool_has_the_key(bool hasMemberKey, bool hasToolKey)
+    public async Task A_downloaded_backup_is_encrypted_once_whether_the_member_or_tool_has_the_key(bool hasMemberKey, bool hasToolKey)
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { BackupEncryptionKey = hasMemberKey ? Key : null }.StartAsync(1);
         await cluster.Stores[0].PutAsync("key", "value", null, TestContext.Current.CancellationToken);

@@ -96,7 +96,7 @@ public sealed class DirectCallsTests : IDisposable
     [InlineData("1M", 45, "15000m")]
     [InlineData("48H", 800, "172000S")]
     [InlineData("1M", 60, null)]
-    public void The_library_gets_only_the_time_that_remains_after_waiting_for_the_request(string timeout, int seconds, string? remaining)
+    public void The_gRPC_library_gets_the_timeout_that_remains_after_the_request_has_arrived(string timeout, int seconds, string? remaining)
     {
         ManualTime time = new();
         DefaultHttpContext http = new();
@@ -110,7 +110,7 @@ public sealed class DirectCallsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_put_in_random_pieces_is_served_only_if_it_is_complete_in_time()
+    public async Task A_randomly_fragmented_put_is_served_only_if_it_arrives_before_its_deadline()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 1);
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)

@@ -96,7 +96,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_second_takeover_after_etcd_ran_again_sets_the_first_log_aside()
+    public async Task A_second_takeover_after_etcd_ran_again_moves_the_first_log_to_superseded()
     {
         string etcd = Programs.Require("etcd");
         for (int round = 1; round <= 2; round++)
@@ -162,7 +162,7 @@ public sealed class LogDirectoryTests : IDisposable
     }
 
     [Fact]
-    public async Task After_etcd_and_raftkv_both_wrote_the_error_names_both_logs_and_discard_removes_the_etcd_log()
+    public async Task After_etcd_and_raftkv_both_wrote_startup_fails_until_the_etcd_log_is_discarded()
     {
         await PutByEtcdAsync("a");
         await PutAsync("b", Wal("wal"));

@@ -155,7 +155,7 @@ public sealed class SettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task The_security_sections_of_etcds_sample_file_are_accepted_and_a_restriction_without_TLS_is_reported()
+    public async Task The_security_sections_of_etcds_sample_file_load_and_restrictions_without_TLS_are_reported()
     {
         const string Lines = "client-transport-security:\n  ca-file:\n  client-cert-auth: true\n  allowed-cn: []\n"
             + "peer-transport-security:\n  ca-file: ''\n  peer-client-cert-auth: false\n  allowed-cn:\n  allowed-hostname:";
@@ -197,7 +197,7 @@ public sealed class SettingsTests : IDisposable
     }
 
     [Fact]
-    public async Task Two_members_that_are_added_before_either_starts_join_with_what_etcdctl_prints()
+    public async Task Two_members_added_before_either_starts_join_with_the_flags_that_etcdctl_prints()
     {
         (Seat a, Seat b, Seat c) = (new(_folder.Path, "a"), new(_folder.Path, "b"), new(_folder.Path, "c"));
         await using ServerRun first = await ServerRun.Here(a.Flags()).ServesAsync();

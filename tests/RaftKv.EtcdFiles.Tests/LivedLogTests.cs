@@ -47,7 +47,7 @@ public sealed class LivedLogTests : IDisposable
         Assert.Contains("is damaged", Assert.Throws<EtcdFileException>(() => Read(records)).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void An_unapplied_second_learner_is_dropped_up_to_etcd_3_5_and_is_an_error_from_3_6()
+    public void An_unapplied_second_learner_is_dropped_before_etcd_3_6_and_otherwise_rejected()
     {
         static EtcdLogEntry Add(ulong id, ulong kind) => new(1, id, true, new ProtoWriter().Number(2, kind).Number(3, id)
             .Bytes(4, Encoding.UTF8.GetBytes($$"""{"id":{{id}},"peerURLs":["http://{{id}}:1"]}""")).ToArray());

@@ -114,7 +114,7 @@ public sealed class BadSettingTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Only_the_first_readiness_waits_for_live_settings_and_a_bad_one_does_not_block_it(bool isDeletion)
+    public async Task Readiness_waits_for_live_settings_only_at_startup_and_ignores_bad_ones(bool isDeletion)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);

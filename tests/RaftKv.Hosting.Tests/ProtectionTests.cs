@@ -26,7 +26,7 @@ public sealed class ProtectionTests
     }
 
     [Fact]
-    public async Task Replicas_that_both_find_no_key_end_up_with_the_same_one()
+    public async Task Replicas_that_race_to_create_the_first_key_end_up_sharing_one_key()
     {
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
         Interposed slow = new(store);

@@ -93,7 +93,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task A_frozen_clock_blocks_neither_lock_timeouts_nor_loss_detection_and_can_jump_a_year()
+    public async Task Lock_timeouts_and_loss_detection_work_while_a_fake_clock_is_frozen()
     {
         FakeTimeProvider time = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), LeaseTimeProvider = time });
@@ -127,7 +127,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task A_caller_that_has_awaited_a_read_at_a_follower_may_block_on_a_write()
+    public async Task Blocking_on_a_write_after_awaiting_a_follower_read_does_not_deadlock()
     {
         MemoryCluster cluster = await MemoryCluster.StartAsync();
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
@@ -152,7 +152,7 @@ public sealed class TestKitTests
     }
 
     [Fact]
-    public async Task Advancing_the_clock_from_a_pool_thread_expires_keys_in_a_cluster_as_with_one_member()
+    public async Task Advancing_the_clock_from_a_pool_thread_expires_keys_in_a_cluster_immediately()
     {
         FakeTimeProvider time = new();
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(leaseTime: time);

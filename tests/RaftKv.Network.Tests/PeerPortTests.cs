@@ -44,7 +44,7 @@ public sealed class PeerPortTests
     }
 
     [Fact]
-    public async Task Idle_connections_at_the_peer_port_leave_descriptors_for_files_and_clients()
+    public async Task Idle_connections_to_the_peer_port_do_not_exhaust_file_descriptors()
     {
         const int Limit = 320;
         using TestNetwork network = TestNetwork.Create();

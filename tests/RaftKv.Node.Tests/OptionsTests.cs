@@ -7,7 +7,7 @@ namespace RaftKv.Node.Tests;
 public sealed class OptionsTests
 {
     [Fact]
-    public void A_directory_alone_is_enough() => OptionsCheck.Require(new RaftNodeOptions { DataDirectory = "data" });
+    public void Options_with_only_a_data_directory_are_valid() => OptionsCheck.Require(new RaftNodeOptions { DataDirectory = "data" });
 
     [Theory]
     [InlineData("NodeId is 0, but a member ID must be 1 or more.")]

@@ -50,7 +50,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
 
     [Fact]
     [Long]
-    public async Task A_member_with_a_key_reports_the_plain_files_of_the_last_release_and_encrypts_the_chain_when_it_leads()
+    public async Task An_upgraded_member_warns_about_unencrypted_backups_and_encrypts_them_once_it_leads()
     {
         const string Key = "the key of the backups in these tests";
         string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");

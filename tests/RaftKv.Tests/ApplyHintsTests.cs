@@ -25,7 +25,7 @@ public sealed class ApplyHintsTests : IDisposable
     }
 
     [Fact]
-    public void A_read_is_reported_once()
+    public void TakeObserved_reports_a_read_only_once()
     {
         Assert.False(Hints.TakeObserved());
         _machine.Readers.Enter();
@@ -34,7 +34,7 @@ public sealed class ApplyHintsTests : IDisposable
     }
 
     [Fact]
-    public async Task A_watch_is_reported_while_it_waits()
+    public async Task TakeObserved_reports_a_watch_for_as_long_as_it_waits()
     {
         Task waiting = _machine.Signal.ReachAsync(2, TestContext.Current.CancellationToken);
         Assert.Equal([true, true], [Hints.TakeObserved(), Hints.TakeObserved()]);

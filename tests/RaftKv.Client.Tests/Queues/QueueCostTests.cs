@@ -12,7 +12,7 @@ public sealed class QueueCostTests
     private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = TimeSpan.FromHours(1) };
 
     [Fact]
-    public async Task An_item_costs_the_same_with_2000_items_in_work_as_with_200()
+    public async Task Queue_cost_per_item_is_similar_with_200_and_2000_items_in_flight()
     {
         (Cost few, Cost many) = (await MeasureAsync(inWork: 200), await MeasureAsync(inWork: 2000));
 

@@ -33,7 +33,7 @@ public sealed class QueueIsolationTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
-    public async Task An_item_that_always_fails_lets_the_next_one_pass_and_stays_in_the_queue(Home home)
+    public async Task An_item_that_always_fails_stays_queued_without_blocking_the_next_item(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.Queues.EnqueueAsync("poisoned", "bad"u8.ToArray());

@@ -14,7 +14,7 @@ public sealed class QueueRetryTests(Homes homes)
     public static TheoryData<Home> Kinds { get; } = [Home.Embedded, Home.Server, Home.Etcd];
 
     [Theory, MemberData(nameof(Kinds))]
-    public async Task An_item_that_has_used_its_attempts_is_a_dead_letter_until_it_is_requeued_or_deleted(Home home)
+    public async Task An_item_out_of_attempts_is_a_dead_letter_until_requeued_or_deleted(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.Queues.EnqueueAsync("letters", "thrown"u8.ToArray());
@@ -45,7 +45,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Kinds))]
-    public async Task A_delayed_item_is_delivered_only_when_its_lease_ends(Home home)
+    public async Task A_delayed_item_is_delivered_only_after_its_lease_is_gone(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.Queues.EnqueueAsync("later", "enqueued"u8.ToArray(), Homes.LeaseTime);
@@ -97,7 +97,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Fact]
-    public async Task Disposing_an_item_keeps_the_delay_of_an_abandonment_whose_outcome_was_unknown()
+    public async Task Disposing_an_item_keeps_the_retry_delay_after_an_abandon_with_an_unknown_outcome()
     {
         Interposed store = new(await homes.OpenAsync(Home.Embedded));
         await store.Queues.EnqueueAsync("unknown", default);
@@ -112,7 +112,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Fact]
-    public async Task The_claim_of_an_item_that_was_deleted_by_hand_is_removed_and_hides_no_other_item()
+    public async Task Claims_of_manually_deleted_items_are_removed_and_do_not_hide_other_items()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
         await Task.WhenAll(Enumerable.Range(0, 40).Select(_ => store.Queues.EnqueueAsync("purged", default, Homes.LeaseTime * 4).AsTask()));
@@ -126,7 +126,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Fact]
-    public async Task An_item_that_nearly_fills_a_request_is_retried_and_becomes_a_dead_letter()
+    public async Task An_item_near_the_request_size_limit_can_be_retried_and_dead_lettered()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
         byte[] value = new byte[new KeyValueStoreOptions().RequestBytesMax - 150];
@@ -139,7 +139,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Fact]
-    public async Task A_negative_delay_and_a_limit_of_no_attempts_are_refused()
+    public async Task A_negative_delay_and_an_AttemptsMax_of_zero_are_rejected()
     {
         IKeyValueStore store = await homes.OpenAsync(Home.Embedded);
 

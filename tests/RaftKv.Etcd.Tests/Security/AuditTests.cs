@@ -13,7 +13,7 @@ public sealed class AuditTests
     private static readonly string Account = $"{Environment.UserName}@{Environment.MachineName}";
 
     [Fact]
-    public async Task The_tool_is_recorded_with_its_certificate_its_account_and_its_keys()
+    public async Task Tool_calls_are_audited_with_the_certificate_account_and_affected_keys()
     {
         using CertificateFolder files = new();
         PemCertificateSource Members(int member) => new(files["peer.crt"], files["peer.key"], files["ca.crt"]) { AcceptsUnnamed = true };
@@ -40,7 +40,7 @@ public sealed class AuditTests
     }
 
     [Fact]
-    public async Task An_operation_that_no_list_contains_is_recorded()
+    public async Task An_unknown_operation_is_audited()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
         using IOperatorConnection connection = new OperatorAccess { ClusterId = "raftkv", SharedSecret = EmbeddedMembers.Secret }

@@ -94,7 +94,7 @@ public sealed class MisplacedSecretTests
     }
 
     [Fact]
-    public void A_takeover_rejects_a_logged_user_whose_hashed_password_is_not_base64_as_etcd_did()
+    public void A_takeover_rejects_a_logged_user_with_a_non_base64_password_hash_like_etcd()
     {
         using TemporaryFolder folder = new();
         InternalRaftRequest request = new() { AuthUserAdd = new() { Name = "a", HashedPassword = "$2a$10$" } };

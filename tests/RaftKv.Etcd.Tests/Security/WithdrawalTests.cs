@@ -83,7 +83,7 @@ public sealed class WithdrawalTests
     [InlineData("role", "permission denied")]
     [InlineData("user", "invalid auth token")]
     [InlineData("password", "invalid auth token")]
-    public async Task Open_streams_send_nothing_that_is_written_after_their_access_was_withdrawn(string withdrawn, string reason)
+    public async Task Open_streams_deliver_no_writes_made_after_their_access_was_revoked(string withdrawn, string reason)
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
         await using RaftKvClient root = await Accounts.EnableAsync(server);

@@ -32,7 +32,7 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task A_new_job_runs_for_a_time_that_passes_between_the_start_of_the_host_and_its_registration()
+    public async Task A_new_job_runs_if_it_falls_due_between_host_start_and_job_registration()
     {
         await using JobFleet fleet = await CreateAsync(members: 3);
         fleet.Cluster.Partition(fleet.Cluster.Members[0]);
@@ -203,7 +203,7 @@ public sealed class JobCalendarTests
 
     [Long]
     [Fact]
-    public async Task A_single_replica_whose_fast_clock_is_corrected_resumes_and_does_not_repeat_the_early_run()
+    public async Task After_a_fast_clock_is_corrected_a_job_resumes_without_repeating_its_early_run()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         await fleet.StartAsync();

@@ -54,7 +54,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_shutdown_finishes_the_items_in_work_and_takes_no_others()
+    public async Task A_shutdown_finishes_the_items_in_flight_and_takes_no_new_items()
     {
         await EnqueueAsync("a", "b", "c", "d");
         ConcurrentQueue<string> started = new();

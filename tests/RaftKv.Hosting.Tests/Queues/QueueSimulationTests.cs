@@ -12,7 +12,7 @@ public sealed class QueueSimulationTests
 
     /// <summary>RAFTKV_SEEDS is the first seed and the number of seeds.</summary>
     [Fact(Explicit = true)]
-    public void Queues_hold_for_many_seeds()
+    public void Queue_invariants_hold_for_many_seeds()
     {
         string[] seeds = (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1,2000").Split(',');
         Run(int.Parse(seeds[0], CultureInfo.InvariantCulture), int.Parse(seeds[1], CultureInfo.InvariantCulture));

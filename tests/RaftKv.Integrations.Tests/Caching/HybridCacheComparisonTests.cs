@@ -35,7 +35,7 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_expiration_of_a_call_overrides_the_configured_one_and_the_shorter_of_its_two_times_applies()
+    public async Task Per_call_expirations_override_the_default_and_the_shorter_expiration_applies()
     {
         await StartAsync(services => services.AddHybridCache(options => options.DefaultEntryOptions = new() { Expiration = Brief }));
         await GetAsync("kept", new() { Expiration = Day });
@@ -67,7 +67,7 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_size_limit_of_the_memory_cache_bounds_the_values_and_a_full_cache_still_removes_by_tag()
+    public async Task The_cache_respects_SizeLimit_and_still_removes_by_tag_when_full()
     {
         await StartAsync(services => services.AddMemoryCache(options => (options.SizeLimit, options.CompactionPercentage) = (1_000_000, 0)));
         string[] keys = [.. Enumerable.Range(0, 50).Select(index => $"{index}")];
@@ -130,7 +130,7 @@ public abstract class HybridCacheComparisonTests(bool isOurs) : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Removals_by_keys_by_tags_and_by_the_wildcard_remove_what_they_name()
+    public async Task Removing_by_key_tag_or_wildcard_removes_only_the_matching_entries()
     {
         string[] keys = ["a", "b", "c", "d", "e"];
         foreach (string key in keys)

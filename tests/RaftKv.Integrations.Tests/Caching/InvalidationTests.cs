@@ -120,7 +120,7 @@ public sealed class InvalidationTests : IDisposable
 
     [Fact]
     [Long]
-    public async Task Entries_cached_before_the_cluster_was_available_are_cleared_once_it_is()
+    public async Task Entries_cached_while_the_cluster_is_unavailable_are_cleared_when_it_becomes_available()
     {
         await using TestStore test = await TestStore.StartAsync();
         Interposed store = new(test.Store) { Before = Interposed.NoLeader };
@@ -136,7 +136,7 @@ public sealed class InvalidationTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Removals_without_a_quorum_take_effect_locally_at_once_and_elsewhere_later_although_the_request_is_aborted(bool byTag)
+    public async Task A_canceled_removal_without_quorum_applies_locally_at_once_and_on_other_replicas_later(bool byTag)
     {
         await using TestStore test = await TestStore.StartAsync();
         Interposed store = new(test.Store);

@@ -32,7 +32,7 @@ public sealed class RecoveryTests : IAsyncLifetime
     [InlineData(true, true)]
     [InlineData(false, false)]
     [InlineData(false, true)]
-    public async Task A_replica_that_reconnects_and_reads_keeps_the_other_replicas_copies_and_the_fail_safe_values(
+    public async Task Reconnecting_preserves_fail_safe_values_and_the_entries_of_other_replicas(
         bool sharesValues, bool isCompacted)
     {
         (Interposed link, IFusionCache away, IFusionCache other) = await StartAsync(sharesValues);
@@ -69,7 +69,7 @@ public sealed class RecoveryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_notification_that_could_not_be_sent_later_evicts_only_its_own_key()
+    public async Task A_notification_resent_after_an_outage_evicts_only_its_own_key()
     {
         (Interposed link, IFusionCache away, IFusionCache other) = await StartAsync(sharesValues: false);
 
@@ -80,7 +80,7 @@ public sealed class RecoveryTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_memory_cache_that_is_chosen_after_the_backplane_holds_the_entries_under_their_keys()
+    public async Task A_memory_cache_configured_after_the_backplane_stores_entries_under_their_original_keys()
     {
         ServiceCollection services = new();
         Interposed store = new(_test.Store);

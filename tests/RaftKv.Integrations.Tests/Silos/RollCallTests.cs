@@ -39,7 +39,7 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
     [Theory]
     [InlineData(StoreRecovery.RevisionBump)]
     [InlineData(0)]
-    public async Task A_copy_offers_no_gateway_of_the_original_and_its_first_silo_declares_the_original_silos_dead(long revisionBump)
+    public async Task A_copied_store_lists_no_original_gateways_and_declares_the_original_silos_dead(long revisionBump)
     {
         await InsertAsync(1);
         await InsertAsync(2);

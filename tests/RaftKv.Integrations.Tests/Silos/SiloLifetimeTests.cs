@@ -42,7 +42,7 @@ public sealed class SiloLifetimeTests
     [Theory]
     [InlineData(StoreRecovery.RevisionBump)]
     [InlineData(0)]
-    public async Task A_silo_on_a_restored_or_cloned_store_takes_no_calls_of_the_original(long revisionBump)
+    public async Task A_silo_on_a_copied_store_receives_no_calls_from_the_original_cluster(long revisionBump)
     {
         await using TestStore original = await TestStore.StartAsync();
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);

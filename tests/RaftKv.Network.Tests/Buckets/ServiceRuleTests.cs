@@ -13,7 +13,7 @@ public sealed class ServiceRuleTests
     [Long]
     [InlineData(Service.S3, "SlowDown", 3)]
     [InlineData(Service.Azure, "ServerBusy", 6)]
-    public async Task A_restore_outlasts_the_retries_of_the_SDK(Service service, string code, int failures)
+    public async Task A_restore_keeps_retrying_after_the_SDK_gives_up(Service service, string code, int failures)
     {
         using MockBucket bucket = new(service);
         await (await OpenAsync(bucket)).DisposeAsync();
@@ -28,7 +28,7 @@ public sealed class ServiceRuleTests
     [Theory]
     [InlineData(Service.S3, "ObjectLockedByBucketPolicy")]
     [InlineData(Service.Azure, "BlobImmutableDueToPolicy")]
-    public async Task A_lock_that_outlasts_the_retention_fails_only_the_pruning(Service service, string code)
+    public async Task A_backup_file_that_is_locked_beyond_its_retention_fails_only_pruning(Service service, string code)
     {
         using MockBucket bucket = new(service);
         await using KeyValueStore store = await OpenAsync(bucket, fullMilliseconds: 100);
@@ -47,7 +47,7 @@ public sealed class ServiceRuleTests
     [Theory]
     [InlineData(Service.S3, 403, "InvalidObjectState")]
     [InlineData(Service.Azure, 409, "BlobArchived")]
-    public async Task An_archived_full_backup_is_named_by_a_restore_and_replaced_by_the_leader(Service service, int status, string code)
+    public async Task An_archived_full_backup_fails_a_restore_and_is_replaced_by_the_leader(Service service, int status, string code)
     {
         using MockBucket bucket = new(service);
         await using KeyValueStore store = await OpenAsync(bucket);
@@ -66,7 +66,7 @@ public sealed class ServiceRuleTests
     }
 
     [Fact]
-    public async Task A_service_that_needs_the_bucket_in_the_host_name_gets_advice_that_works()
+    public async Task The_error_for_a_service_that_needs_virtual_host_addressing_gives_a_working_fix()
     {
         using MockBucket bucket = new(Service.S3)
         {
@@ -148,7 +148,7 @@ public sealed class ServiceRuleTests
     [Theory]
     [InlineData("Amazon.SSO.AmazonSSOClient, AWSSDK.SSO")]
     [InlineData("Amazon.SSOOIDC.AmazonSSOOIDCClient, AWSSDK.SSOOIDC")]
-    public void The_clients_that_the_SDK_loads_for_an_SSO_profile_come_with_the_package(string type) => Assert.NotNull(Type.GetType(type));
+    public void The_package_includes_the_SDK_clients_needed_for_an_SSO_profile(string type) => Assert.NotNull(Type.GetType(type));
 
     private static bool IsFull(string name) => name.EndsWith(".full", StringComparison.Ordinal);
 

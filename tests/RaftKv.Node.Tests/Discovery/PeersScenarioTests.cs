@@ -10,7 +10,7 @@ public sealed class PeersScenarioTests
 
     [Theory]
     [MemberData(nameof(Timings))]
-    public void A_bootstrap_completes_when_its_only_started_member_is_lost_and_only_a_bystander_saw_it_start(ulong seed)
+    public void A_bootstrap_completes_after_the_only_initial_member_that_started_it_crashes(ulong seed)
     {
         using PeersWorld world = new(seed, isPlain: true);
         SimulatedReplica[] replicas = Start(world, 4);

@@ -14,7 +14,7 @@ public sealed class CommandMemoryTests
     private int _proposed;
 
     [Fact]
-    public void A_buffer_is_reused_once_the_disk_the_state_machine_and_the_core_are_done_with_it()
+    public void A_buffer_is_reused_once_the_disk_state_machine_and_core_release_it()
     {
         for (int round = 0; round < 100; round++)
         {

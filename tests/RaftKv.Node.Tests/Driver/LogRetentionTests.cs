@@ -15,7 +15,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(100, false)]
     [InlineData(1 << 20, true)]
-    public void A_few_entries_are_released_if_they_are_large(int entryBytes, bool go)
+    public void Even_a_few_entries_are_released_if_they_are_large(int entryBytes, bool go)
     {
         LogRetention retention = Applied(entryBytes, givesState: true);
         retention.PeerApplied(new NodeId(3), Last);
@@ -24,7 +24,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_disk_that_is_short_of_space_immediately_releases_the_entries_that_all_members_have()
+    public void A_disk_space_shortage_immediately_releases_the_entries_that_all_members_have()
     {
         LogRetention retention = Applied(100, givesState: true);
         retention.PeerApplied(new NodeId(3), new LogIndex(2));
@@ -36,7 +36,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_disk_that_stays_short_of_space_keeps_no_entries_for_a_member_that_can_get_a_snapshot(bool givesState)
+    public void A_lasting_disk_space_shortage_releases_entries_if_lagging_members_can_get_a_snapshot(bool givesState)
     {
         LogRetention retention = Applied(100, givesState);
         Assert.Null(retention.Next(Last, nowTick: 100));
@@ -47,7 +47,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_disk_that_runs_low_keeps_less_for_a_lagging_member()
+    public void Low_disk_space_reduces_the_log_retained_for_a_lagging_member()
     {
         LogRetention retention = Applied(1 << 20, givesState: true);
         Assert.Null(retention.Next(Last, nowTick: 1));
@@ -57,7 +57,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_disk_that_runs_low_cancels_a_transfer_that_holds_back_more_than_it_can_spare()
+    public void Low_disk_space_cancels_a_transfer_that_retains_too_much_of_the_log()
     {
         OpenSnapshot snapshot = new();
         LogRetention retention = Applied(1 << 20, givesState: true, snapshot);
@@ -73,7 +73,7 @@ public sealed class LogRetentionTests
     [Theory]
     [InlineData(5 << 20, true)]
     [InlineData(20 << 20, false)]
-    public void A_transfer_that_holds_back_more_than_the_bound_is_cancelled_unless_it_outruns_the_log(long sentBytes, bool isCancelled)
+    public void A_transfer_that_retains_too_much_log_is_cancelled_unless_it_is_catching_up(long sentBytes, bool isCancelled)
     {
         OpenSnapshot snapshot = new(sentBytes);
         LogRetention retention = Applied(1 << 20, givesState: true, snapshot, keptBytesMax: 1 << 20);
@@ -83,7 +83,7 @@ public sealed class LogRetentionTests
     }
 
     [Fact]
-    public void A_completed_transfer_holds_back_the_log_only_until_all_members_have_applied_beyond_it()
+    public void A_completed_transfer_retains_the_log_only_until_all_members_have_applied_beyond_it()
     {
         LogRetention retention = Applied(1 << 20, givesState: true, new OpenSnapshot(sentBytes: 20 << 20), keptBytesMax: 1 << 20);
         retention.Transfers.Closed(LogIndex.Zero, nowTick: 1);

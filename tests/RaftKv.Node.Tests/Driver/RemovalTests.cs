@@ -15,7 +15,7 @@ public sealed class RemovalTests
     [Theory]
     [InlineData(2, true)]
     [InlineData(1, false)]
-    public void A_member_that_was_admitted_and_promoted_in_one_append_accepts_its_removal_once_the_admission_is_committed(
+    public void A_member_admitted_and_promoted_in_one_append_accepts_removal_only_after_that_commits(
         long commit, bool believes)
     {
         ScriptedMember member = new(isFounder: false);

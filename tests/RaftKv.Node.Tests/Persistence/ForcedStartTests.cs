@@ -79,7 +79,7 @@ public sealed class ForcedStartTests
     [InlineData("orders", RaftKvError.InvalidOptions)]
     [InlineData("or ders", RaftKvError.InvalidOptions)]
     [InlineData("", RaftKvError.InvalidOptions)]
-    public void A_name_that_does_not_keep_the_old_members_out_is_refused(string name, RaftKvError error)
+    public void A_cluster_name_that_would_not_exclude_the_old_members_is_rejected(string name, RaftKvError error)
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         Fill(disk.Root, groups: 1);

@@ -34,7 +34,7 @@ public sealed class GroupNumbersTests
     }
 
     [Fact]
-    public void A_crash_while_a_group_is_forgotten_leaves_all_of_it_or_nothing()
+    public void Forgetting_a_group_is_atomic_across_a_crash()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using (WriteAheadLog log = WriteAheadLog.Open(disk.Root, Options))

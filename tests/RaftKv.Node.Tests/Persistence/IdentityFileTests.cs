@@ -23,7 +23,7 @@ public sealed class IdentityFileTests
     public void A_fresh_directory_has_no_identity() => Assert.Null(IdentityFile.Read(new SimulatedDisk(new SplittableRandom(1)).Root));
 
     [Fact]
-    public void Every_flipped_bit_is_noticed()
+    public void Every_bit_flip_in_the_identity_file_is_detected()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         IdentityFile.Create(disk.Root, Identity);

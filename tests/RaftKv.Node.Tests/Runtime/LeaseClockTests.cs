@@ -30,7 +30,7 @@ public sealed class LeaseClockTests
     [InlineData(0, false, true)]
     [InlineData(5, false, false)]
     [InlineData(0, true, false)]
-    public void A_lease_is_not_held_after_a_pause_or_with_a_peer_that_has_lease_reads_off(int seconds, bool differs, bool isHeld)
+    public void Lease_reads_are_not_used_after_a_pause_or_if_a_peer_disables_them(int seconds, bool differs, bool isHeld)
     {
         ManualTime time = new();
         TimeSpan tick = TimeSpan.FromMilliseconds(100);

@@ -99,7 +99,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_directory_in_use_is_refused_in_one_sentence()
+    public async Task A_directory_in_use_is_rejected_with_a_clear_message()
     {
         await using RaftNode node = await RaftNode.StartAsync(Options(), new ListMachine(), Token);
         RaftKvException thrown = await Assert.ThrowsAsync<RaftKvException>(() => RaftNode.StartAsync(Options(), new ListMachine(), Token));
@@ -187,7 +187,7 @@ public sealed class LoneNodeTests : IDisposable
     }
 
     [Fact]
-    public async Task A_machine_that_throws_faults_the_node_with_the_entry_named_and_the_process_lives()
+    public async Task A_state_machine_exception_faults_the_node_and_the_error_names_the_entry()
     {
         ListMachine machine = new() { ThrowOn = command => command.Payload.Span[0] == 13 };
         // With such long ticks, a slow disk does not cause a new election.

@@ -45,7 +45,7 @@ public sealed class MemberRegisterTests
     }
 
     [Fact]
-    public void An_empty_non_member_is_accepted_only_to_request_joining()
+    public void An_empty_non_member_may_connect_only_to_request_to_join()
     {
         MemberRegister register = new(new NodeId(1), "orders", run: 1);
         Hold(register, 0, "voters=(1 2) incarnations=(1:11 2:22) format=3.1 identity=7");

@@ -230,7 +230,7 @@ public sealed class NodeHostTests
     [InlineData(1, 1, "Group 1 is already running on this host.")]
     [InlineData(2, 2, "Host 1 is not a member of group 2.")]
     [InlineData(2, 9, "Member 9 of group 2 is not a host of the cluster.")]
-    public async Task A_group_that_cannot_be_started_is_refused_in_one_sentence(long group, long member, string sentence)
+    public async Task Starting_an_invalid_group_fails_with_a_clear_message(long group, long member, string sentence)
     {
         await using HostCluster cluster = new(2);
         await cluster.StartHostAsync(1);

@@ -10,7 +10,7 @@ public sealed class PeerReadsTests
     private readonly ManualTime _time = new();
 
     [Fact]
-    public async Task A_read_that_is_repeated_while_it_is_throttled_is_read_and_charged_once()
+    public async Task A_throttled_read_that_is_requested_again_runs_and_is_charged_only_once()
     {
         CatchUpThrottle pace = new(1000, _time);
         PeerReads reads = new(pace);

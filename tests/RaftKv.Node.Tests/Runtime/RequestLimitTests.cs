@@ -25,7 +25,7 @@ public sealed class RequestLimitTests
     }
 
     [Fact]
-    public void Each_group_leaves_as_much_to_others_as_it_holds()
+    public void A_group_takes_at_most_half_of_the_memory_that_other_groups_leave_free()
     {
         MemoryShare memory = new(64 * Overhead);
         RequestLimit one = new(1000, memory);
@@ -54,7 +54,7 @@ public sealed class RequestLimitTests
     }
 
     [Fact]
-    public void A_member_is_behind_from_half_of_a_proposals_timeout_until_the_proposal_completes()
+    public void A_member_is_behind_while_a_proposal_is_pending_beyond_half_its_timeout()
     {
         ScriptedMember member = new();
         AwaitedProposal proposal = new(1);

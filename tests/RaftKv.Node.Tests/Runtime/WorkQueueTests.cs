@@ -36,7 +36,7 @@ public sealed class WorkQueueTests
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
-    public async Task The_caller_works_on_a_single_item_but_leaves_more_to_the_pool(int count)
+    public async Task RunHere_processes_a_single_item_inline_and_several_items_on_the_pool(int count)
     {
         List<Thread> workers = [];
         WorkQueue<int> queue = new(_pool, items => workers.AddRange(items.Select(static _ => Thread.CurrentThread)), _failures.Add);

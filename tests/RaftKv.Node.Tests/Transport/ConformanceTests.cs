@@ -10,9 +10,9 @@ public sealed class ConformanceTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public Task Plain(string name) => TransportConformance.RunAsync(name, new TcpHarness(secure: false));
+    public Task Plain_TCP_passes_the_conformance_cases(string name) => TransportConformance.RunAsync(name, new TcpHarness(secure: false));
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public Task Secure(string name) => TransportConformance.RunAsync(name, new TcpHarness(secure: true));
+    public Task TLS_passes_the_conformance_cases(string name) => TransportConformance.RunAsync(name, new TcpHarness(secure: true));
 }

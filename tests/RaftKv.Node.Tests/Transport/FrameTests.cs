@@ -33,7 +33,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public void Every_flipped_bit_is_noticed()
+    public void Every_bit_flip_in_a_frame_is_detected()
     {
         byte[] frame = Sealed([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]);
         for (int bit = 0; bit < frame.Length * 8; bit++)

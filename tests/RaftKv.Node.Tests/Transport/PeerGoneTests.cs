@@ -12,7 +12,7 @@ public sealed class PeerGoneTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_peer_is_gone_after_a_closed_and_a_refused_connection_unless_it_uses_lease_reads(bool leaseReads)
+    public async Task A_peer_that_disconnects_and_refuses_connections_is_reported_gone_unless_it_uses_lease_reads(bool leaseReads)
     {
         using ReservedPort port = new();
         await using TcpMember one = new(1);

@@ -28,7 +28,7 @@ public sealed class SecretStretchingTests
     }
 
     [Fact]
-    public async Task A_party_that_claims_an_earlier_release_gets_no_proof_until_such_a_member_has_proved_the_secret()
+    public async Task The_legacy_proof_is_withheld_until_a_member_of_an_earlier_release_has_authenticated()
     {
         Requires.SharedSecret();
         TcpTransportOptions options = Options();
@@ -44,7 +44,7 @@ public sealed class SecretStretchingTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_member_that_is_never_dialed_sends_the_plain_proof_after_ten_seconds_unless_it_has_a_current_peer(bool hasPeer)
+    public void Legacy_proofs_are_allowed_after_ten_seconds_unless_a_current_release_peer_was_seen(bool hasPeer)
     {
         ManualTime time = new();
         time.Advance(TimeSpan.FromSeconds(1));
@@ -83,7 +83,7 @@ public sealed class SecretStretchingTests
     [InlineData("xxxxxxxxxxxxxxxx", true)]
     [InlineData("q0Zr$7{Lm}9+vT2/8bWcE4hN", false)]
     [InlineData(Secret, false)]
-    public void A_placeholder_is_recognized(string secret, bool isPlaceholder) => Assert.Equal(isPlaceholder, SecretCheck.IsPlaceholder(secret));
+    public void Placeholder_secrets_are_detected(string secret, bool isPlaceholder) => Assert.Equal(isPlaceholder, SecretCheck.IsPlaceholder(secret));
 
     private static TcpTransportOptions Options() => new()
     {

@@ -97,7 +97,7 @@ public sealed class TcpTransportTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_member_that_dials_the_wrong_member_is_told_which_one_it_reached()
+    public async Task Dialing_the_wrong_member_logs_which_member_was_reached()
     {
         NodeId three = new(3);
         Open(Two, _socketTwo, One, _socketOne, _atTwo);

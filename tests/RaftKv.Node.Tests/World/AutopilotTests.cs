@@ -33,7 +33,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
-    public void A_voter_whose_disk_hangs_loses_its_vote_to_a_learner_so_that_another_voter_may_fail()
+    public void A_learner_replaces_a_voter_whose_disk_hangs_and_restores_fault_tolerance()
     {
         SimulatedCluster cluster = Started(1, learners: 1);
         (SimulatedNode leader, SimulatedNode learner) = (cluster.Leader!, cluster.Nodes[3]);
@@ -120,7 +120,7 @@ public sealed class AutopilotTests
     }
 
     [Fact]
-    public void A_voter_that_stops_without_a_learner_does_not_wait_and_keeps_its_vote()
+    public void With_no_learner_available_a_voter_stops_immediately_and_keeps_its_vote()
     {
         SimulatedCluster cluster = Started(1);
         foreach (SimulatedNode node in cluster.Nodes)
@@ -179,7 +179,7 @@ public sealed class AutopilotTests
 
     [Long]
     [Fact]
-    public void Three_running_members_have_the_votes_after_stops_crashes_and_partitions()
+    public void The_cluster_returns_to_three_healthy_voters_after_stops_crashes_and_partitions()
     {
         for (ulong seed = 1; seed <= 15; seed++)
         {

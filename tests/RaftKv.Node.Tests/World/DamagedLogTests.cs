@@ -105,7 +105,7 @@ public sealed class DamagedLogTests
     }
 
     [Fact]
-    public void A_member_that_lost_its_hard_state_is_readmitted_only_after_the_group_has_a_leader_without_it()
+    public void A_member_that_lost_its_hard_state_rejoins_only_after_the_others_elect_a_leader()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(SeedCount); seed++)
         {

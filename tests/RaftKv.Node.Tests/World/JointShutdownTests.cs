@@ -45,7 +45,7 @@ public sealed class JointShutdownTests
     }
 
     [Fact]
-    public void A_leader_that_closed_before_the_others_began_to_drain_leaves_the_last_backup_to_a_successor()
+    public void A_leader_that_closes_before_the_others_drain_leaves_the_last_backup_to_its_successor()
     {
         SimulatedCluster cluster = Settled(1);
         (SimulatedNode early, SimulatedNode[] late) = (cluster.Leader!, Followers(cluster));
@@ -103,7 +103,7 @@ public sealed class JointShutdownTests
     }
 
     [Fact]
-    public void A_member_does_not_stay_for_another_if_the_running_voters_are_a_quorum()
+    public void A_stopping_member_does_not_wait_if_the_running_voters_form_a_quorum()
     {
         SimulatedCluster cluster = Settled(1, members: 5);
         SimulatedNode[] two = Followers(cluster)[..2];

@@ -52,7 +52,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_member_with_a_rolled_back_disk_stops_when_the_leader_reveals_the_loss_and_is_readmitted_after_a_restart()
+    public void A_member_with_a_rolled_back_disk_stops_and_is_readmitted_after_a_restart()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {

@@ -41,7 +41,7 @@ public sealed class MajorityGuardTests
     }
 
     [Fact]
-    public void The_dead_voter_can_be_removed_and_then_another()
+    public void Removing_a_dead_voter_first_allows_a_live_voter_to_be_removed()
     {
         SimulatedCluster cluster = Settled(1);
         SimulatedNode[] followers = Followers(cluster);

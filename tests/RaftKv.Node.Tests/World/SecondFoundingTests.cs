@@ -45,7 +45,7 @@ public sealed class SecondFoundingTests
     }
 
     [Fact]
-    public void One_empty_member_advises_no_recovery_while_the_others_may_still_be_a_quorum()
+    public void An_empty_member_does_not_advise_recovery_while_the_others_may_still_have_quorum()
     {
         SimulatedCluster cluster = Settled(1);
         cluster.Nodes[1].Crash();
@@ -69,7 +69,7 @@ public sealed class SecondFoundingTests
     }
 
     [Fact]
-    public void An_initial_member_that_never_ran_elects_the_survivor_and_not_a_member_that_lost_its_disk()
+    public void A_late_initial_member_votes_for_the_survivor_and_not_for_a_wiped_member()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(30); seed++)
         {

@@ -6,7 +6,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class ApplierFetchTests
 {
     [Fact]
-    public void A_log_read_for_a_peer_that_starts_at_the_same_entry_is_not_applied()
+    public void Entries_read_for_a_peer_are_not_mistaken_for_entries_read_to_be_applied()
     {
         RaftCore core = new(new RaftOptions { Self = new NodeId(1) }, new RaftRestore
         {

@@ -91,7 +91,7 @@ public sealed class EntryLimitsTests
     }
 
     [Fact]
-    public void A_disk_without_room_for_an_election_timeout_is_stuck_but_a_sole_voter_keeps_leading()
+    public void A_sole_voter_keeps_leading_when_its_disk_is_stuck_for_an_election_timeout()
     {
         RaftCore core = Sole();
         int ticks = new RaftOptions { Self = new NodeId(1) }.ElectionTicks;

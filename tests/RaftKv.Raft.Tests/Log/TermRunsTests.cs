@@ -12,7 +12,7 @@ public sealed class TermRunsTests
         Prop.ForAll<int[]>(ArbMap.Default.ArbFor<int[]>(), AgreesWithList).QuickCheckThrowOnFailure();
 
     [Fact]
-    public void The_last_position_not_above_a_limit_skips_whole_terms()
+    public void LastNotAbove_skips_whole_terms_above_the_limit()
     {
         TermRuns runs = new(LogPosition.Zero, [At(1, 1), At(4, 4), At(6, 7)], new LogIndex(9));
         Assert.Equal(At(6, 9), runs.LastNotAbove(At(7, 20)));

@@ -11,7 +11,7 @@ public sealed class LogFormatTests
     [InlineData("1.2 2.3", "1.1", false)]
     [InlineData("1.1 1.3", "2.1", false)]
     [InlineData("1.1 1.1", "1.1", true)]
-    public void A_range_covers_a_format_if_both_of_its_numbers_are_in_range(string range, string format, bool covers) =>
+    public void A_range_covers_a_format_if_both_format_numbers_lie_within_it(string range, string format, bool covers) =>
         Assert.Equal(covers, FormatText.ParseRange(range).Covers(FormatText.Parse(format)));
 
     [Theory]

@@ -10,7 +10,7 @@ public sealed class TraceTests
 
     [Theory]
     [MemberData(nameof(Files))]
-    public void A_trace_replays_word_for_word(string file)
+    public void Replaying_a_trace_reproduces_it_exactly(string file)
     {
         string path = Path.Combine(Folder(), file + ".txt");
         string recorded = File.ReadAllText(path);

@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Disk;
 public sealed class CrashExplorerTests
 {
     [Fact]
-    public void Two_unflushed_sectors_and_a_name_are_lost_or_kept_in_every_combination()
+    public void Every_combination_of_two_unflushed_sectors_and_an_unflushed_file_name_is_explored()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         using IStorageFile file = disk.Root.Create("old");
@@ -47,7 +47,7 @@ public sealed class CrashExplorerTests
     }
 
     [Fact]
-    public void A_watched_run_is_explored_before_every_operation()
+    public void Watch_explores_the_crash_states_before_every_disk_operation()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         CrashExplorer explorer = new(disk, new SplittableRandom(1));

@@ -98,7 +98,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void A_file_cut_and_grown_again_holds_zeros_after_a_flush_and_a_crash()
+    public void A_truncated_and_regrown_file_reads_as_zeros_after_a_flush_and_a_crash()
     {
         for (ulong seed = 0; seed < 50; seed++)
         {
@@ -117,7 +117,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void Space_past_the_capacity_is_refused_and_nothing_changes()
+    public void Growing_a_file_beyond_the_disk_capacity_fails_and_changes_nothing()
     {
         SimulatedDisk disk = new(new SplittableRandom(1)) { CapacityBytes = 1000 };
         using IStorageFile file = disk.Root.Create("data");
@@ -130,7 +130,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void A_crash_at_an_operation_stops_everything_until_the_power_is_back()
+    public void After_an_injected_crash_all_operations_fail_until_power_is_restored()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         disk.Faults = operation => operation.Number == 2 ? DiskFault.Crash : DiskFault.None;
@@ -148,7 +148,7 @@ public sealed class SimulatedDiskTests
     }
 
     [Fact]
-    public void Damage_is_seen_by_readers_and_unreadable_ranges_are_errors()
+    public void Reads_return_corrupted_bytes_and_throw_on_unreadable_ranges()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         disk.WriteFile("dir/data", new byte[1000]);

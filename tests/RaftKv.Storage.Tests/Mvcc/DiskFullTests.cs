@@ -29,7 +29,7 @@ public class DiskFullTests
     }
 
     [Fact]
-    public void When_the_disk_fills_at_any_operation_the_store_uses_its_reserve_to_free_space_and_continues()
+    public void The_store_recovers_through_its_reserve_when_the_disk_fills_at_any_operation()
     {
         var options = new MvccOptions { PageSizeBytes = 1024, CacheBytes = 1 << 20, CheckpointBytes = 2000 };
         for (long fullAt = OperationsToOpen; ; fullAt++)

@@ -109,7 +109,7 @@ public class HistorySweeperTests
     [InlineData(2)]
     [InlineData(5)]
     [InlineData(20)]
-    public void A_compaction_during_the_sweep_of_another_leaves_nothing_behind(int changesMax)
+    public void Compacting_during_the_sweep_of_an_earlier_compaction_leaves_no_old_history(int changesMax)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         var random = new SplittableRandom((ulong)changesMax);

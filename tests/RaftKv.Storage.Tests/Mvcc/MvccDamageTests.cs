@@ -47,7 +47,7 @@ public class MvccDamageTests
     }
 
     [Fact]
-    public void With_one_meta_damaged_the_other_checkpoint_is_opened()
+    public void With_one_meta_page_damaged_the_store_opens_at_the_other_checkpoint()
     {
         for (int slot = 0; slot < 2; slot++)
         {
@@ -59,7 +59,7 @@ public class MvccDamageTests
     }
 
     [Fact]
-    public void With_both_metas_damaged_opening_is_refused()
+    public void With_both_meta_pages_damaged_the_store_fails_to_open()
     {
         (SimulatedDisk disk, _) = Filled(5);
         disk.Corrupt("store.db", 20);

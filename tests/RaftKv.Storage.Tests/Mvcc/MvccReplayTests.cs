@@ -14,7 +14,7 @@ public class MvccReplayTests
 
     [Long]
     [Fact]
-    public void Commands_give_the_same_store_in_large_batches_as_in_one_batch_each()
+    public void Commands_produce_the_same_store_regardless_of_batch_size()
     {
         for (ulong seed = 1; seed <= 6; seed++)
         {

@@ -19,7 +19,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_command_that_changes_nothing_takes_no_revision()
+    public void A_command_that_changes_nothing_creates_no_revision()
     {
         using MvccStore store = Open();
         using MvccWriteTransaction batch = store.BeginWrite();

@@ -32,7 +32,7 @@ public class SliceHashTests
     }
 
     [Fact]
-    public void A_different_current_value_changes_a_key_slice_and_a_different_past_value_a_history_slice()
+    public void Current_values_affect_key_slices_and_past_values_affect_history_slices()
     {
         using MvccStore sound = Written("value", "newer");
         using MvccStore otherPast = Written("valuf", "newer");

@@ -67,7 +67,7 @@ public class StoreBackupTests
     [Theory]
     [InlineData("store.db.new")]
     [InlineData("store.db.restore")]
-    public void A_crash_never_puts_the_leftover_of_an_earlier_attempt_in_place(string leftover)
+    public void A_crash_never_installs_the_temporary_file_of_an_earlier_attempt(string leftover)
     {
         var source = new SimulatedDisk(new SplittableRandom(1));
         MvccStore.Open(source.Root, Options).Dispose();
@@ -87,7 +87,7 @@ public class StoreBackupTests
     }
 
     [Fact]
-    public void A_piece_that_does_not_end_inside_the_copy_is_refused()
+    public void A_read_outside_the_bounds_of_the_backup_is_rejected()
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         using StoreBackup backup = store.BeginBackup();

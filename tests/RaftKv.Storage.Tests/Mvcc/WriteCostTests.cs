@@ -21,12 +21,12 @@ public class WriteCostTests(ITestOutputHelper output)
     [Theory]
     [InlineData(3, 1.5)]
     [InlineData(4, 0.5)]
-    public void An_overwrite_in_a_store_larger_than_memory_writes_half_a_page_with_waiting_versions(int format, double pagesMax)
+    public void With_waiting_versions_an_overwrite_in_a_large_store_writes_half_a_page(int format, double pagesMax)
         => ExpectPages(format, 10 * Keys, pagesMax);
 
     // Only key names move between trees then. The versions keep waiting.
     [Fact]
-    public void An_overwrite_writes_little_more_when_the_waiting_keys_overflow_their_first_tree()
+    public void An_overwrite_stays_cheap_when_the_waiting_keys_overflow_their_first_tree()
         => ExpectPages(format: 4, 10 * Keys, pagesMax: 0.45, lateKeysMax: Keys / 3);
 
     // As in a member, which finishes each compaction while it waits for the next batch.

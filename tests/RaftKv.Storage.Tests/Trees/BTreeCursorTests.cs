@@ -62,7 +62,7 @@ public class BTreeCursorTests
     }
 
     [Fact]
-    public void A_cursor_ends_with_its_view()
+    public void A_cursor_throws_after_its_view_is_disposed()
     {
         using BTreeStore store = Open(new SimulatedDisk(new SplittableRandom(1)));
         BTreeReadTransaction view = store.BeginRead();

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Trees;
 public class BTreeModelTests
 {
     [Fact]
-    public void The_tree_holds_what_a_sorted_dictionary_holds()
+    public void The_tree_matches_a_sorted_dictionary_under_random_operations()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(12); seed++)
         {

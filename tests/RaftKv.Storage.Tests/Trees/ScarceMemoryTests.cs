@@ -36,7 +36,7 @@ public class ScarceMemoryTests
     }
 
     [Fact]
-    public void The_first_page_of_a_tree_is_not_spilled_before_anything_is_in_it()
+    public void The_first_page_of_a_tree_is_not_spilled_while_it_is_empty()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         using BTreeStore plain = BTreeStore.Open(disk.Root, PageBytes, TinyCacheBytes);

@@ -22,7 +22,7 @@ public sealed class SealTests
     [InlineData(1UL)]
     [InlineData(2UL)]
     [InlineData(3UL)]
-    public void Changes_in_the_middle_of_checkpoints_leave_no_page_without_its_checksum(ulong seed)
+    public void Every_page_has_its_checksum_despite_changes_during_checkpoints(ulong seed)
     {
         var random = new SplittableRandom(seed);
         var disk = new SimulatedDisk(random.Fork("disk"));

@@ -14,7 +14,7 @@ public class SpillTests
     private const int TinyCacheBytes = 1;    // rounded up to the minimum of 320 pages
 
     [Fact]
-    public void A_transaction_many_times_the_cache_stays_within_it()
+    public void A_transaction_much_larger_than_the_cache_stays_within_the_cache_budget()
     {
         const long cacheBytes = 4 << 20;
         const long slackBytes = 3 << 20;     // a partly used slab, and the page table
@@ -38,7 +38,7 @@ public class SpillTests
     }
 
     [Fact]
-    public void With_the_smallest_cache_large_transactions_hold_what_a_sorted_dictionary_holds()
+    public void Large_transactions_match_a_sorted_dictionary_even_with_the_smallest_cache()
     {
         for (ulong seed = 1; seed <= 4; seed++)
         {

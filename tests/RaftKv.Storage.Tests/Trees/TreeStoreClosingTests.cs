@@ -8,7 +8,7 @@ namespace RaftKv.Storage.Tests.Trees;
 public class TreeStoreClosingTests
 {
     [Fact]
-    public void A_caller_that_waits_while_the_store_closes_finds_it_closed()
+    public void A_call_that_is_waiting_when_the_store_closes_throws_ObjectDisposedException()
     {
         TreeStore store = TreeStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, "tree.db", 1024, 1);
         TreeTransaction transaction = store.BeginWrite();

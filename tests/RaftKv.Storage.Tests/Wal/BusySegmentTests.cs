@@ -31,7 +31,7 @@ public sealed class BusySegmentTests
     }
 
     [Fact]
-    public void An_operation_is_repeated_until_the_file_is_free()
+    public void An_operation_is_retried_until_the_file_is_free()
     {
         int attempts = 0;
 
@@ -49,7 +49,7 @@ public sealed class BusySegmentTests
     }
 
     [Fact]
-    public void Other_errors_are_not_repeated()
+    public void Errors_other_than_a_busy_file_are_not_retried()
     {
         int attempts = 0;
 

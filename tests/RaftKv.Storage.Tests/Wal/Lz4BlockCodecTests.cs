@@ -68,7 +68,7 @@ public sealed class Lz4BlockCodecTests
     }
 
     [Fact]
-    public void Changed_and_cut_blocks_are_refused_or_decoded_within_bounds()
+    public void Corrupted_and_truncated_blocks_are_rejected_or_decoded_within_bounds()
     {
         SplittableRandom random = new(3);
         for (int round = 0; round < Seeds.QuickRounds(5000); round++)

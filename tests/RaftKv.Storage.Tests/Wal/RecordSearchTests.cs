@@ -25,7 +25,7 @@ public class RecordSearchTests
     }
 
     [Fact]
-    public void Without_a_possible_record_the_search_stops_where_no_header_fits()
+    public void A_search_that_finds_no_record_stops_where_a_header_no_longer_fits()
     {
         var random = new SplittableRandom(2);
         for (int length = 0; length < 300; length++)

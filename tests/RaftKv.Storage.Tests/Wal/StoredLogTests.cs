@@ -60,7 +60,7 @@ public sealed class StoredLogTests
     }
 
     [Fact]
-    public void A_group_with_a_damaged_hard_state_is_doubtful_and_its_next_write_removes_its_old_entries()
+    public void A_damaged_hard_state_marks_its_group_doubtful_and_the_next_write_clears_its_entries()
     {
         using JournalStore store = Filled();
         store.WriteHardState(0, [1, 2, 3]);

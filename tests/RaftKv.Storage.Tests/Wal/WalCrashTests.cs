@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Tests.Wal;
 public sealed class WalCrashTests
 {
     [Fact]
-    public void A_log_holds_what_a_plain_list_holds()
+    public void The_log_matches_a_plain_list_under_random_operations()
     {
         for (ulong seed = 0; seed < (ulong)Seeds.QuickRounds(10); seed++)
         {

@@ -136,7 +136,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_group_lost_from_the_start_of_the_oldest_segment_is_not_treated_as_accounted_for()
+    public void Losing_a_GroupStart_record_in_the_oldest_segment_sets_MayLackGroups()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))
@@ -162,7 +162,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_state_that_an_earlier_segment_holds_too_is_not_lost()
+    public void A_damaged_group_state_is_recovered_from_an_earlier_segment()
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (WriteAheadLog log = WalWorld.Open(disk))

@@ -150,7 +150,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_lost_replacement_does_not_restore_the_entries_that_it_replaced()
+    public void Overwritten_entries_do_not_reappear_when_the_entry_that_replaced_them_is_lost()
     {
         (SimulatedDisk disk, string file) = WriteTen(log =>
         {
@@ -210,7 +210,7 @@ public sealed class WalDamageTests
     }
 
     [Fact]
-    public void A_foreign_segment_and_a_newer_format_are_told_apart_and_nothing_is_touched()
+    public void A_foreign_segment_and_a_newer_format_give_distinct_errors_and_stay_unchanged()
     {
         (SimulatedDisk disk, string file) = WriteTen();
         SimulatedDisk other = WalWorld.Disk();

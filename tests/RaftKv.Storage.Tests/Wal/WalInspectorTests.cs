@@ -7,7 +7,7 @@ namespace RaftKv.Storage.Tests.Wal;
 public sealed class WalInspectorTests
 {
     [Fact]
-    public void A_directory_without_a_log_is_sound_and_stays_empty()
+    public void A_directory_without_a_log_passes_verification_and_stays_empty()
     {
         SimulatedDisk disk = WalWorld.Disk();
         WalVerification verification = WalInspector.Verify(disk.Root);

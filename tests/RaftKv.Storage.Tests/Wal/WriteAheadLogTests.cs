@@ -126,7 +126,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void States_and_bounds_survive_the_release_of_the_segments_they_were_written_in()
+    public void Group_states_and_index_bounds_survive_the_release_of_their_segments()
     {
         SimulatedDisk disk = WalWorld.Disk();
         byte[] payload = new byte[1000];
@@ -185,7 +185,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Groups_that_are_released_while_a_segment_is_prepared_do_not_take_the_room_of_its_batch()
+    public void A_batch_still_fits_its_new_segment_if_groups_are_released_during_preparation()
     {
         const int segments = 17 * SegmentHeader.AreaBytes;
         SimulatedDisk disk = WalWorld.Disk();

@@ -12,7 +12,7 @@ public sealed class MemoryTransportTests
 
     [Theory]
     [MemberData(nameof(Cases))]
-    public Task Conforms(string name) => TransportConformance.RunAsync(name, new Harness());
+    public Task The_memory_transport_passes_the_conformance_cases(string name) => TransportConformance.RunAsync(name, new Harness());
 
     private sealed class Harness : ITransportHarness
     {

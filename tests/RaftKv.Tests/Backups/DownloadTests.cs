@@ -182,7 +182,7 @@ public sealed class DownloadTests
     }
 
     [Fact]
-    public async Task A_restore_by_the_setting_logs_failed_requests_and_completes()
+    public async Task A_restore_through_the_Restore_setting_logs_failed_requests_and_completes()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);

@@ -64,7 +64,7 @@ public sealed class EncryptedFormatTests
     }
 
     [Fact]
-    public void A_file_whose_frames_end_with_a_whole_part_still_needs_its_last_part()
+    public void Dropping_the_empty_last_part_of_an_encrypted_file_is_detected()
     {
         byte[] file = Join(BackupFile.Write(Name, [Content(EncryptedFormat.PartBytes - 24)], Keys));
 

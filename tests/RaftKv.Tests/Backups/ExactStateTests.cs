@@ -91,7 +91,7 @@ public sealed class ExactStateTests
     }
 
     [Fact]
-    public async Task A_value_that_was_dropped_by_a_later_rule_is_missing_and_not_empty()
+    public async Task A_value_dropped_by_a_later_rule_is_restored_as_missing_rather_than_empty()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenSlowAsync();

@@ -65,7 +65,7 @@ public sealed class LineageTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_newer_history_without_a_usable_full_backup_does_not_hide_the_one_before_it(bool isDamaged)
+    public async Task An_earlier_history_stays_restorable_if_a_newer_one_has_no_usable_full_backup(bool isDamaged)
     {
         await using Site site = new();
         long revision;

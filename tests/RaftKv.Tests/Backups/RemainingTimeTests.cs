@@ -17,7 +17,7 @@ public sealed class RemainingTimeTests
     [InlineData("file")]
     [InlineData("folder")]
     [InlineData("setting")]
-    public async Task A_key_and_a_lease_that_are_backed_up_on_day_29_of_30_have_one_day_after_a_later_restore(string source)
+    public async Task Keys_and_leases_keep_their_remaining_TTL_across_a_backup_and_a_later_restore(string source)
     {
         await using Site site = new();
         KeyValueStore store = await OpenAsync(site, "old", site.Backup);

@@ -86,7 +86,7 @@ public sealed class RestoreTests
     [InlineData("file")]
     [InlineData("folder")]
     [InlineData("setting")]
-    public async Task No_way_to_restore_keeps_the_alarms_or_the_member_list_of_the_old_cluster(string way)
+    public async Task Every_restore_method_drops_the_alarms_and_member_list_of_the_old_cluster(string way)
     {
         await using Site site = new();
         string directory = site.NewDirectory();
@@ -116,7 +116,7 @@ public sealed class RestoreTests
     }
 
     [Fact]
-    public async Task Within_one_file_a_dropped_cache_value_is_missing_and_not_empty_and_a_short_lease_still_ends()
+    public async Task Restoring_a_revision_inside_a_file_omits_dropped_values_and_keeps_short_leases_expiring()
     {
         await using Site site = new();
         string directory = site.NewDirectory();

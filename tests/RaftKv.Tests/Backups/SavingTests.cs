@@ -285,7 +285,7 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task One_revision_that_is_larger_than_a_piece_is_saved_in_parts()
+    public async Task A_very_large_revision_is_saved_in_several_parts()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);

@@ -34,7 +34,7 @@ public sealed class SecondFormatTests
     ];
 
     [Fact]
-    public void A_reading_of_the_clock_has_its_documented_bytes_and_needs_the_sixth_format()
+    public void A_clock_reading_matches_its_documented_bytes_and_needs_the_sixth_format()
     {
         ClockReading clock = new(new ClockTime(4, 5), [(new NodeId(6), 7)]);
 

@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class BarrierTests
 {
     [Fact]
-    public async Task All_go_on_when_the_last_one_has_come_again_and_again()
+    public async Task A_barrier_releases_all_participants_when_the_last_arrives_in_every_round()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Barriers[] processes = [member.Store.Barriers, new Interposed(member.Store).Barriers, new Interposed(member.Store).Barriers];
@@ -29,7 +29,7 @@ public sealed class BarrierTests
     }
 
     [Fact]
-    public async Task Who_gives_up_or_dies_counts_no_more()
+    public async Task A_cancelled_participant_leaves_the_barrier_and_an_expired_one_rejoins()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -57,7 +57,7 @@ public sealed class BarrierTests
     }
 
     [Fact]
-    public async Task What_cannot_be_is_refused_and_who_waited_too_long_leaves()
+    public async Task Zero_participants_are_rejected_and_a_timed_out_participant_leaves_no_key()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Barriers barriers = member.Store.Barriers;
@@ -72,7 +72,7 @@ public sealed class BarrierTests
     }
 
     [Fact]
-    public async Task A_burst_shares_its_leases_and_its_watch_and_has_few_requests_in_flight()
+    public async Task A_burst_of_participants_shares_leases_and_one_watch_and_limits_concurrent_requests()
     {
         const int Callers = 500;
         await using OneMember member = await OneMember.OpenAsync();

@@ -97,7 +97,7 @@ public sealed class BurstTests
     }
 
     [Fact]
-    public async Task A_caller_that_is_canceled_before_its_admission_gets_its_own_token()
+    public async Task Canceling_a_caller_before_admission_throws_with_its_own_cancellation_token()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
@@ -130,7 +130,7 @@ public sealed class BurstTests
     [Theory]
     [InlineData(RaftKvError.NoLeader, 1)]
     [InlineData(RaftKvError.Stopped, Callers)]
-    public async Task An_outage_fails_all_callers_with_one_request_and_other_errors_fail_each_caller(RaftKvError error, int requests)
+    public async Task One_request_fails_all_callers_in_an_outage_but_not_on_other_errors(RaftKvError error, int requests)
     {
         await using OneMember member = await OneMember.OpenAsync();
         TaskCompletionSource response = new();

@@ -18,7 +18,7 @@ public sealed class CostTests
         new(["lock", "shared lock", "semaphore", "election", "barrier", "queue", "service", "counter", "transaction"], [false, true]);
 
     [Theory, MemberData(nameof(Cases))]
-    public async Task Ten_times_the_participants_read_and_write_as_much_each(string primitive, bool hasManyProcesses)
+    public async Task Reads_and_writes_per_participant_stay_constant_with_ten_times_the_participants(string primitive, bool hasManyProcesses)
     {
         (double Keys, double Writes) few = await MeasureAsync(primitive, Few, hasManyProcesses);
         (double Keys, double Writes) many = await MeasureAsync(primitive, 10 * Few, hasManyProcesses);

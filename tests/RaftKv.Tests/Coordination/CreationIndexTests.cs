@@ -54,7 +54,7 @@ public sealed class CreationIndexTests
     [Theory]
     [InlineData(300)]
     [InlineData(3000)]
-    public async Task A_waiter_costs_the_member_two_visits_however_long_the_queue_is(int length)
+    public async Task Each_new_waiter_visits_two_index_entries_regardless_of_queue_length(int length)
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;

@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class ElectionTests
 {
     [Fact]
-    public async Task Who_resigns_stands_behind_the_others_and_observers_see_each_turn()
+    public async Task A_resigning_leader_queues_behind_other_candidates_and_observers_see_each_leader()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -39,7 +39,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public async Task An_instance_that_stops_is_told_and_leads_until_its_work_has_ended()
+    public async Task A_stopping_leader_is_notified_and_keeps_leadership_until_its_work_ends()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Elections elections = member.Store.Elections;
@@ -59,7 +59,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public async Task A_leader_changes_what_it_says_of_itself_for_as_long_as_it_leads()
+    public async Task A_leader_can_proclaim_a_new_value_only_while_it_leads()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Elections elections = member.Store.Elections;
@@ -79,7 +79,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public async Task Whoever_wants_to_lead_or_looks_who_does_goes_on_trying_while_the_cluster_cannot_be_asked()
+    public async Task Candidates_and_observers_keep_retrying_while_the_cluster_is_unavailable()
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
@@ -101,7 +101,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public async Task A_leader_that_was_silent_for_too_long_stands_for_election_again()
+    public async Task A_leader_whose_lease_expired_campaigns_again()
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
@@ -118,7 +118,7 @@ public sealed class ElectionTests
     }
 
     [Fact]
-    public async Task An_exception_of_the_leaders_work_ends_its_turn_and_reaches_the_caller()
+    public async Task An_exception_in_the_leaders_work_ends_its_leadership_and_reaches_the_caller()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Elections elections = member.Store.Elections;

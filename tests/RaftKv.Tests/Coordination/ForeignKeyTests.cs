@@ -65,7 +65,7 @@ public sealed class ForeignKeyTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Records_between_the_waiters_keys_neither_hide_a_holder_nor_change(bool omitsLeases)
+    public async Task Unrelated_keys_among_the_waiters_keys_stay_unchanged_and_do_not_hide_the_holder(bool omitsLeases)
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store) { OmitsLeases = omitsLeases };

@@ -12,7 +12,7 @@ public sealed class LockRoundsTests
     private static readonly TimeSpan RoundPatience = TimeSpan.FromMinutes(10);
 
     [Fact]
-    public async Task Never_two_processes_hold_a_lock_though_holders_are_killed_and_frozen()
+    public async Task A_lock_stays_exclusive_across_processes_while_holders_are_killed_and_frozen()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "Signals are sent with kill.");
         int rounds = Seeds.Rounds(RoundsAtOnce);

@@ -13,7 +13,7 @@ public sealed class LockTests
     private static readonly LockOptions Shared = new() { Shared = true };
 
     [Fact]
-    public async Task Waiters_are_served_in_the_order_in_which_they_came()
+    public async Task Waiters_acquire_the_lock_in_arrival_order()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -57,7 +57,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Trying_does_not_wait_and_leaves_nothing()
+    public async Task TryAcquire_on_a_held_lock_returns_null_without_writing()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
@@ -97,7 +97,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Taking_and_releasing_cost_one_write_each()
+    public async Task Acquiring_and_releasing_a_lock_cost_one_write_each()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
@@ -113,7 +113,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task A_release_wakes_one_however_many_wait()
+    public async Task Releasing_a_lock_wakes_only_one_waiter()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed[] processes = [new(member.Store), new(member.Store)];
@@ -142,7 +142,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Clients_of_etcd_stand_in_the_same_line()
+    public async Task Etcd_clients_share_the_wait_queue_of_a_lock()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -166,7 +166,7 @@ public sealed class LockTests
     [InlineData(-0x12ab, "-12ab", true)]
     [InlineData(0x12ab, "12ac", false)]
     [InlineData(0x12ab, "", false)]
-    public async Task A_key_is_in_the_line_if_it_is_named_after_its_lease(long lease, string name, bool isInLine)
+    public async Task A_key_is_in_the_wait_queue_only_if_named_after_its_lease(long lease, string name, bool isInLine)
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.Leases.GrantAsync(TimeSpan.FromMinutes(10), lease);
@@ -178,7 +178,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task A_lock_has_one_holder_where_keys_without_values_come_without_leases_as_from_etcd_3_7()
+    public async Task A_lock_stays_exclusive_when_KeysOnly_reads_omit_leases_like_etcd_3_7()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store) { OmitsLeases = true };
@@ -192,7 +192,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Names_with_slashes_are_locks_of_their_own()
+    public async Task A_lock_name_with_a_slash_is_independent_of_its_prefix()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
@@ -205,7 +205,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task Members_exclude_each_other_while_leadership_moves()
+    public async Task A_lock_stays_exclusive_across_members_during_a_leadership_transfer()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
         await trio.UntilLeaderAsync();

@@ -9,7 +9,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class LostLockTests
 {
     [Fact]
-    public async Task A_lock_is_kept_alive_and_lost_before_its_time_is_over_if_that_fails()
+    public async Task A_lock_whose_renewal_fails_is_reported_lost_before_its_lease_expires()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
@@ -31,7 +31,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task Time_counts_from_when_the_last_call_was_sent_not_from_when_it_was_answered()
+    public async Task Lease_time_is_measured_from_sending_the_request_and_not_from_its_response()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
@@ -51,7 +51,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task A_holder_whose_lease_was_revoked_learns_of_it()
+    public async Task A_holder_is_notified_when_its_lease_is_revoked()
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
@@ -66,7 +66,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task A_holder_that_hears_of_no_change_learns_of_its_deleted_key_with_the_next_keep_alive()
+    public async Task A_holder_without_a_watch_detects_its_deleted_key_at_the_next_keep_alive()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store) { RefusesWatches = true };
@@ -82,7 +82,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task A_neighbour_of_a_holder_whose_key_was_deleted_is_let_in()
+    public async Task A_waiter_in_the_same_process_gets_the_lock_when_the_holders_key_is_deleted()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -98,7 +98,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task An_instance_whose_key_was_deleted_is_listed_again()
+    public async Task A_service_instance_registers_again_when_its_key_is_deleted()
     {
         await using OneMember member = await OneMember.OpenAsync();
         HoldOptions forLong = new() { TimeToLive = TimeSpan.FromHours(1) };
@@ -110,7 +110,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task A_place_that_is_lost_while_waiting_is_taken_anew()
+    public async Task A_waiter_whose_lease_expires_rejoins_the_wait_queue()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -129,7 +129,7 @@ public sealed class LostLockTests
     }
 
     [Fact]
-    public async Task A_lease_that_ended_unnoticed_costs_the_next_holder_nothing_but_time()
+    public async Task Acquiring_a_lock_succeeds_even_if_the_cached_lease_was_revoked()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;

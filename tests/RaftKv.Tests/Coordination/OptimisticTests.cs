@@ -12,7 +12,7 @@ public sealed class OptimisticTests
     [InlineData(1, 2)]
     [InlineData(3, 2)]
     [InlineData(3, 10)]
-    public void Six_hundred_transfers_by_thirty_tasks_keep_the_sum_in_at_most_three_attempts_each(int members, int accounts)
+    public void Concurrent_transfers_preserve_the_total_and_average_at_most_three_attempts(int members, int accounts)
     {
         StoreWorld world = new(seed: 7);
         KeyValueStore[] stores = [.. world.Cluster.Nodes.Take(members).Select(world.Store)];
@@ -43,7 +43,7 @@ public sealed class OptimisticTests
     }
 
     [Fact]
-    public async Task What_the_function_throws_reaches_the_caller_and_nothing_is_written()
+    public async Task An_exception_in_the_callback_reaches_the_caller_and_nothing_is_written()
     {
         await using OneMember member = await OneMember.OpenAsync();
         OptimisticTransaction? kept = null;
@@ -59,7 +59,7 @@ public sealed class OptimisticTests
     }
 
     [Fact]
-    public async Task A_commit_whose_fate_is_unknown_is_not_tried_again()
+    public async Task A_commit_with_an_unknown_outcome_is_not_retried()
     {
         await using OneMember member = await OneMember.OpenAsync();
         RaftKvException lost = new("No answer.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
@@ -72,7 +72,7 @@ public sealed class OptimisticTests
     }
 
     [Fact]
-    public async Task A_function_that_always_undoes_itself_is_given_up()
+    public async Task A_transaction_that_conflicts_on_every_attempt_times_out()
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
@@ -90,7 +90,7 @@ public sealed class OptimisticTests
     }
 
     [Fact]
-    public async Task A_function_that_hangs_keeps_others_from_its_keys_for_a_moment_only()
+    public async Task A_hung_transaction_blocks_other_transactions_on_its_keys_only_briefly()
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();

@@ -13,7 +13,7 @@ public sealed class QueueTests
     private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero };
 
     [Fact]
-    public async Task Items_go_in_the_order_in_which_they_came_and_leave_when_they_are_done()
+    public async Task Items_are_delivered_in_order_and_removed_when_completed()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -37,7 +37,7 @@ public sealed class QueueTests
     }
 
     [Fact]
-    public async Task Each_item_is_done_once_by_whichever_taker()
+    public async Task Each_item_is_processed_exactly_once_by_competing_consumers()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed[] processes = [new(member.Store), new(member.Store)];
@@ -61,7 +61,7 @@ public sealed class QueueTests
     }
 
     [Fact]
-    public async Task An_item_whose_taker_died_goes_to_another_and_the_first_can_write_no_result()
+    public async Task An_item_is_redelivered_when_its_consumer_dies_and_that_consumer_cannot_complete_it()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -81,7 +81,7 @@ public sealed class QueueTests
     }
 
     [Fact]
-    public async Task A_taker_that_stood_still_while_it_waited_waits_again_and_one_that_gives_up_leaves_nothing()
+    public async Task A_paused_consumer_resumes_waiting_and_a_cancelled_consumer_leaves_no_key()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;

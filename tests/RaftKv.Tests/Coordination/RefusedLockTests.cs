@@ -13,7 +13,7 @@ public sealed class RefusedLockTests
     [InlineData(-1)]
     [InlineData(0.099)]
     [InlineData(100 * 365.25 * 24 * 3600)]
-    public async Task A_time_to_live_of_nothing_or_of_a_century_is_refused(double seconds)
+    public async Task A_TTL_that_is_out_of_range_is_rejected(double seconds)
     {
         await using OneMember member = await OneMember.OpenAsync();
         TimeSpan time = TimeSpan.FromSeconds(seconds);
@@ -29,7 +29,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task Names_and_waits_that_cannot_be_are_refused()
+    public async Task Invalid_lock_names_and_wait_timeouts_are_rejected()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
@@ -44,7 +44,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task Releasing_twice_says_so_and_releases_nobody_elses_lock()
+    public async Task A_second_release_returns_ReleasedBefore_and_does_not_affect_the_next_holder()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
@@ -60,7 +60,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task A_holder_that_takes_its_lock_again_is_told_so_when_its_time_is_up()
+    public async Task Reacquiring_a_held_lock_times_out_and_reports_that_this_process_holds_it()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
@@ -75,7 +75,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task Whoever_waits_for_a_stranger_is_not_told_that_it_waits_for_itself()
+    public async Task A_timeout_behind_another_process_does_not_report_this_process_as_the_holder()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.Leases.GrantAsync(TimeSpan.FromMinutes(10), 0x1234);
@@ -88,7 +88,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task A_cancelled_wait_leaves_no_ghost_in_the_line()
+    public async Task A_cancelled_wait_leaves_no_key_in_the_wait_queue()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -112,7 +112,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task A_wait_that_is_cancelled_while_its_key_is_written_leaves_none()
+    public async Task A_wait_cancelled_while_its_key_is_being_written_leaves_no_key_or_lease()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
@@ -132,7 +132,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task Without_a_quorum_nothing_is_held_and_releasing_says_that_it_does_not_know()
+    public async Task Without_quorum_acquiring_fails_and_releasing_has_an_unknown_outcome()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
@@ -146,7 +146,7 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task A_closed_store_says_so_to_those_who_wait_ask_hold_and_release()
+    public async Task Closing_the_store_fails_waiters_and_new_calls_and_notifies_holders()
     {
         OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;

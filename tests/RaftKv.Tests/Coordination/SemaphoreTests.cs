@@ -8,7 +8,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class SemaphoreTests
 {
     [Fact]
-    public async Task As_many_hold_it_as_are_allowed_and_no_more()
+    public async Task Concurrent_holders_never_exceed_the_semaphore_limit()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Semaphores[] processes = [member.Store.Semaphores, new Interposed(member.Store).Semaphores];
@@ -29,7 +29,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public async Task Who_gives_up_or_leaves_first_makes_room_for_the_next_one()
+    public async Task A_release_admits_the_next_waiter_and_skips_a_cancelled_one()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -51,7 +51,7 @@ public sealed class SemaphoreTests
 
     // The third looks for the first time only when a place is free already. The fourth saw it waiting, and waits for a word of it.
     [Fact]
-    public async Task Who_finds_a_place_at_its_first_look_tells_the_one_behind()
+    public async Task A_caller_that_acquires_on_its_first_check_notifies_the_waiter_behind_it()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -73,7 +73,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public async Task A_release_wakes_one_however_many_wait()
+    public async Task Releasing_a_semaphore_admits_one_waiter_without_waking_all_the_others()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Interposed store = new(member.Store);
@@ -91,7 +91,7 @@ public sealed class SemaphoreTests
     }
 
     [Fact]
-    public async Task What_cannot_be_is_refused()
+    public async Task A_limit_of_zero_is_rejected_and_a_timed_out_waiter_leaves_no_key()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Semaphores semaphores = member.Store.Semaphores;

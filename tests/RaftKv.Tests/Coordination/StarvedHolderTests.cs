@@ -10,7 +10,7 @@ namespace RaftKv.Tests.Coordination;
 public sealed class StarvedHolderTests
 {
     [Fact]
-    public async Task A_lock_is_kept_alive_and_handed_on_without_the_processs_pool()
+    public async Task A_lock_is_renewed_released_and_reacquired_while_the_thread_pool_is_starved()
     {
         await using OneMember member = await OneMember.OpenAsync();
         LockOptions brief = new() { TimeToLive = TimeSpan.FromSeconds(1) };

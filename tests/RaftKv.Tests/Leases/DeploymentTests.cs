@@ -63,7 +63,7 @@ public sealed class DeploymentTests
     [InlineData(1, "serializable read")]
     [InlineData(1, "transaction")]
     [InlineData(3, "read")]
-    public async Task Downtime_counts_for_a_key_from_the_first_request_on_but_not_for_a_lease(int members, string first)
+    public async Task Downtime_counts_against_an_expiring_key_but_not_against_a_lease(int members, string first)
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
@@ -99,7 +99,7 @@ public sealed class DeploymentTests
     }
 
     [Fact]
-    public async Task The_time_without_a_quorum_does_not_count_for_a_lease_on_a_member_that_keeps_running()
+    public async Task Time_without_quorum_does_not_count_against_a_lease_on_a_running_member()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, _time);
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
@@ -118,7 +118,7 @@ public sealed class DeploymentTests
     }
 
     [Fact]
-    public async Task The_clock_changes_no_revision_and_is_not_logged_without_leases()
+    public async Task Logging_the_clock_creates_no_revision_and_stops_when_there_are_no_leases()
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time);
         KeyValueStore store = cluster.Members[0];

@@ -11,7 +11,7 @@ public sealed class ExpirySimulationTests
 
     /// <summary>RAFTKV_SEEDS is the first seed and the number of seeds.</summary>
     [Fact(Explicit = true)]
-    public void Expiry_holds_for_many_seeds()
+    public void Expiry_invariants_hold_for_many_seeds()
     {
         string[] seeds = (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1,2000").Split(',');
         Run(int.Parse(seeds[0], CultureInfo.InvariantCulture), int.Parse(seeds[1], CultureInfo.InvariantCulture));

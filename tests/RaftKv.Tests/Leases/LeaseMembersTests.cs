@@ -34,7 +34,7 @@ public sealed class LeaseMembersTests
     }
 
     [Fact]
-    public async Task A_lease_that_nobody_keeps_alive_ends_under_the_next_leader()
+    public async Task A_lease_that_is_not_renewed_expires_under_the_next_leader()
     {
         await using Trio trio = await Trio.OpenAsync();
         int leader = await trio.UntilLeaderAsync();

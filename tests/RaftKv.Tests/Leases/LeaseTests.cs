@@ -14,7 +14,7 @@ public sealed class LeaseTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_lease_that_ends_takes_its_keys_at_one_revision()
+    public async Task An_expiring_lease_deletes_all_its_keys_in_one_revision()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -37,7 +37,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public async Task A_lease_names_its_keys_and_what_is_left_of_it()
+    public async Task A_lease_reports_its_keys_and_remaining_time()
     {
         await using OneMember member = await OneMember.OpenAsync();
         ILeases leases = member.Store.Leases;
@@ -59,7 +59,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public async Task A_revoked_lease_takes_only_the_keys_that_hang_on_it_yet()
+    public async Task Revoking_a_lease_deletes_only_the_keys_still_attached_to_it()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -79,7 +79,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public async Task What_cannot_be_had_is_refused_and_nothing_of_it_written()
+    public async Task Invalid_lease_requests_and_put_options_are_rejected_and_write_nothing()
     {
         await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
@@ -103,7 +103,7 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public async Task A_condition_can_ask_on_which_lease_a_key_hangs()
+    public async Task A_transaction_can_compare_the_lease_of_a_key()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.Leases.GrantAsync(_long, 7, Cancel);

@@ -12,7 +12,7 @@ public sealed class LeaseTimeTests
     private const double Slack = 4;
 
     [Fact]
-    public void A_lease_that_is_kept_alive_lives_and_one_that_is_not_ends_in_time() => Rounds.Run(5, random =>
+    public void A_lease_survives_while_it_is_renewed_and_then_expires_on_time() => Rounds.Run(5, random =>
     {
         StoreWorld world = new(random.NextUInt64());
         SimulatedNode leader = world.Cluster.Leader!;
@@ -31,7 +31,7 @@ public sealed class LeaseTimeTests
     });
 
     [Fact]
-    public void A_change_of_leader_neither_shortens_a_lease_nor_begins_it_anew() => Rounds.Run(5, random =>
+    public void A_leader_change_neither_shortens_nor_restarts_a_lease() => Rounds.Run(5, random =>
     {
         StoreWorld world = new(random.NextUInt64());
         SimulatedNode leader = world.Cluster.Leader!;
@@ -47,7 +47,7 @@ public sealed class LeaseTimeTests
     });
 
     [Fact]
-    public void A_lease_that_was_kept_alive_late_has_its_whole_time_under_the_next_leader() => Rounds.Run(5, random =>
+    public void A_lease_renewed_just_before_a_leader_change_keeps_its_full_TTL() => Rounds.Run(5, random =>
     {
         StoreWorld world = new(random.NextUInt64());
         SimulatedNode leader = world.Cluster.Leader!;
@@ -63,7 +63,7 @@ public sealed class LeaseTimeTests
     });
 
     [Fact]
-    public void What_waited_while_the_leader_stood_still_is_heard_before_a_lease_ends() => Rounds.Run(5, random =>
+    public void A_lease_can_still_be_renewed_after_the_whole_cluster_was_paused() => Rounds.Run(5, random =>
     {
         StoreWorld world = new(random.NextUInt64());
         SimulatedNode leader = world.Cluster.Leader!;
@@ -83,7 +83,7 @@ public sealed class LeaseTimeTests
     });
 
     [Fact]
-    public void A_leader_that_was_replaced_while_it_stood_still_ends_nothing() => Rounds.Run(5, random =>
+    public void A_leader_that_was_replaced_while_paused_expires_no_leases() => Rounds.Run(5, random =>
     {
         StoreWorld world = new(random.NextUInt64());
         SimulatedNode former = world.Cluster.Leader!;

@@ -16,7 +16,7 @@ public sealed class TimeToLiveTests
     private readonly ManualTime _time = new();
 
     [Fact]
-    public async Task A_key_expires_after_its_time_and_at_most_one_percent_and_two_seconds_later()
+    public async Task A_key_expires_at_most_one_percent_plus_two_seconds_after_its_TTL()
     {
         await using KeyValueStore store = await OpenAsync();
         Random random = new(1);
@@ -41,7 +41,7 @@ public sealed class TimeToLiveTests
     }
 
     [Fact]
-    public void A_key_has_its_whole_time_under_the_next_leader() => Rounds.Run(5, random =>
+    public void A_key_keeps_its_full_TTL_across_a_leader_change() => Rounds.Run(5, random =>
     {
         StoreWorld world = new(random.NextUInt64());
         SimulatedNode leader = world.Cluster.Leader!;
@@ -61,7 +61,7 @@ public sealed class TimeToLiveTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task The_time_counts_from_the_write_if_the_call_is_slow_or_the_writers_clock_stands_still(bool isClockWrong)
+    public async Task The_TTL_starts_at_the_write_despite_a_slow_call_or_a_frozen_clock(bool isClockWrong)
     {
         await using KeyValueStore store = await OpenAsync();
         SharedLeases leases = new(store.Leases, isClockWrong ? new ManualTime() : _time);
@@ -79,7 +79,7 @@ public sealed class TimeToLiveTests
     }
 
     [Fact]
-    public async Task A_write_whose_lease_is_gone_gets_a_new_one_but_not_forever()
+    public async Task A_write_whose_lease_is_gone_retries_with_a_new_lease_until_it_times_out()
     {
         await using KeyValueStore store = await OpenAsync();
         PutOptions options = new() { TimeToLive = Minute };
@@ -125,7 +125,7 @@ public sealed class TimeToLiveTests
     [Theory]
     [InlineData("Grant", false)]
     [InlineData("KeepAlive", true)]
-    public async Task The_outcome_is_that_of_the_write_and_not_that_of_a_lease_call(string failing, bool isWritten)
+    public async Task A_failed_lease_call_never_makes_the_outcome_of_the_write_unknown(string failing, bool isWritten)
     {
         await using KeyValueStore store = await OpenAsync();
         RaftKvException doubt = new("The write may still happen.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };

@@ -19,7 +19,7 @@ public sealed class UnusedLeaseTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task One_key_with_random_times_keeps_one_lease_and_none_once_it_is_deleted(int members)
+    public async Task A_key_rewritten_with_random_TTLs_keeps_one_lease_until_it_is_deleted(int members)
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
         KeyValueStore store = await cluster.WaitForLeaderAsync();
@@ -39,7 +39,7 @@ public sealed class UnusedLeaseTests
     [Theory, Long]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_key_whose_time_is_extended_for_months_keeps_one_lease_across_restarts(int members)
+    public async Task A_key_whose_TTL_is_extended_for_months_keeps_one_lease_across_restarts(int members)
     {
         await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
         for (int day = 1; day <= 90; day++)
@@ -73,7 +73,7 @@ public sealed class UnusedLeaseTests
     }
 
     [Fact]
-    public void A_lease_that_gets_a_key_before_its_removal_is_applied_stays()
+    public void An_unused_lease_survives_if_a_key_is_attached_before_its_removal_is_applied()
     {
         using MvccStore store = MvccStore.Open(new MemoryDirectory(), new MvccOptions());
         using MvccWriteTransaction batch = store.BeginWrite();

@@ -49,7 +49,7 @@ public sealed class DroppedValueReadTests
     }
 
     [Fact]
-    public async Task A_transaction_that_writes_and_reads_a_dropped_value_is_reported_as_applied()
+    public async Task A_write_transaction_that_also_reads_a_dropped_value_is_reported_as_applied()
     {
         await using OneMember member = await OneMember.OpenAsync();
         Transaction both = Transaction.Always(Operation.Put("k", "v"), Operation.Range(Hot, await DropAsync(member.Store)));

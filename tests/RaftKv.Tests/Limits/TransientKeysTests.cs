@@ -18,7 +18,7 @@ public sealed class TransientKeysTests
     [Theory]
     [InlineData(MachineFormat.Third, 3000)]
     [InlineData(MachineFormat.Fourth, 0)]
-    public void Only_old_values_that_were_named_go_and_only_in_the_fourth_format(int format, int oldBytes)
+    public void Old_values_are_dropped_only_under_declared_prefixes_and_only_from_the_fourth_format(int format, int oldBytes)
     {
         using KeyValueStateMachine machine = Open();
         Apply(machine, [Declaration, .. Puts(3000), .. Puts(5)], format, batchMax: 1, new SplittableRandom(1));
@@ -33,7 +33,7 @@ public sealed class TransientKeysTests
     }
 
     [Fact]
-    public void Members_come_to_the_same_whatever_their_batches_and_lose_no_page() => Rounds.Run(40, random =>
+    public void Members_reach_the_same_state_regardless_of_batching_and_leak_no_pages() => Rounds.Run(40, random =>
     {
         List<StoreCommand> log = [.. Enumerable.Range(0, 150).Select(i => Draw(random, i))];
         log.Insert(random.Next(30), Declaration);
@@ -50,7 +50,7 @@ public sealed class TransientKeysTests
     });
 
     [Fact]
-    public async Task The_hash_of_a_revision_stays_when_its_values_are_dropped()
+    public async Task Dropping_old_values_does_not_change_the_hash_of_their_revision()
     {
         await using OneMember member = await OneMember.OpenAsync();
         await member.Store.DropOldValuesAsync("c/"u8.ToArray());

@@ -76,7 +76,7 @@ public sealed partial class ObjectJsonTests
     [InlineData("object", "held twice, once in Stock.")]
     [InlineData("list", "held twice, once in Stock.Orders. ")]
     [InlineData("harmless", null)]
-    public async Task A_state_whose_copy_would_serialize_identically_but_behave_differently_gets_no_snapshot(string how, string? reason)
+    public async Task A_state_whose_deserialized_copy_would_behave_differently_gets_no_snapshot(string how, string? reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Stock> stock = member.Store.OpenObject<Stock, Types>("stock");

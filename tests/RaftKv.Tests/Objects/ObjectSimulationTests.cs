@@ -52,7 +52,7 @@ public sealed class ObjectSimulationTests
     }
 
     [Fact]
-    public void Without_quorum_sent_commands_are_unknown_queued_ones_are_not_applied_and_local_queries_work()
+    public void Without_quorum_sent_commands_have_unknown_outcomes_and_queued_ones_are_not_applied()
     {
         StoreWorld world = new(seed: 2);
         SimulatedNode leader = world.Cluster.Leader!;

@@ -186,7 +186,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_command_that_an_old_replica_skips_with_a_snapshot_is_not_reported_as_unknown()
+    public void A_command_that_an_old_replica_skips_by_snapshot_is_reported_as_applied()
     {
         int leader = _world.Cluster.Nodes.ToList().IndexOf(_world.Cluster.Leader!);
         (ReplicatedObject<Bank1> old, ReplicatedObject<Bank2> canary) = (Open<Bank1, Bank1Json>((leader + 1) % 3), Open<Bank2, Bank2Json>(leader));
@@ -229,7 +229,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_command_that_throws_only_when_it_is_replayed_is_not_discarded_while_a_replica_has_applied_it()
+    public void A_command_that_throws_only_on_replay_is_kept_if_a_replica_applied_it()
     {
         ReplicatedObject<Shop1> first = Open<Shop1, Json1>(0);
         Run(first.ExecuteAsync(new SellOnce(Guid.NewGuid())));

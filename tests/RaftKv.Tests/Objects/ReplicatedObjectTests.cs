@@ -104,7 +104,7 @@ public sealed class ReplicatedObjectTests
 
     [Long]
     [Fact]
-    public async Task An_older_build_stops_only_the_object_at_an_unknown_command_and_resumes_when_a_newer_build_runs()
+    public async Task An_unknown_command_stops_the_object_on_an_older_build_until_a_newer_build_runs()
     {
         await using OneMember member = await OneMember.OpenAsync();
         using (ReplicatedObject<Bank> first = Open(member.Store))

@@ -27,7 +27,7 @@ public sealed class ReturningTests
     }
 
     [Fact]
-    public async Task An_empty_replica_joins_at_the_address_of_a_member_that_then_returns_elsewhere()
+    public async Task A_member_can_return_elsewhere_after_an_empty_replica_takes_its_address()
     {
         await using Replicas replicas = new();
         await replicas.FoundAsync();

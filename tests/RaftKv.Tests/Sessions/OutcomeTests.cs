@@ -101,7 +101,7 @@ public sealed class OutcomeTests
 
     // The world's members speak format 2, as during an upgrade: their sessions do not keep what a write did.
     [Fact]
-    public void Before_the_fifth_format_a_repeated_conditional_transaction_with_a_large_response_is_unknown()
+    public void Before_format_five_a_retried_conditional_transaction_with_a_large_response_has_an_unknown_outcome()
     {
         StoreWorld world = new(seed: 1, options: Patient);
         KeyValueStore store = world.Store(Roles(world).Leader);

@@ -64,7 +64,7 @@ public sealed class SessionTests : IDisposable
     [InlineData(MachineFormat.Fourth, 1, (int)WriteEffect.Unknown)]
     [InlineData(MachineFormat.Fifth, 1, (int)WriteEffect.Changed)]
     [InlineData(MachineFormat.Fifth, 2, (int)WriteEffect.Unchanged)]
-    public void From_the_fifth_format_a_session_records_whether_a_write_with_an_uncached_response_changed_a_key(int format, int version, int effect)
+    public void From_format_five_a_session_records_whether_an_uncached_write_changed_a_key(int format, int version, int effect)
     {
         SessionStamp stamp = new(7, 0, 1, IsNew: false);
         Apply(Operation.Put("k", new string('x', 2000)), new SessionStamp(7, 1, 1, IsNew: true));

@@ -75,7 +75,7 @@ public sealed class WatchTests
     }
 
     [Fact]
-    public async Task Many_watches_see_every_revision_once_and_in_order_while_many_write() => await Rounds.RunAsync(3, async random =>
+    public async Task Watches_see_every_revision_once_and_in_order_under_concurrent_writes() => await Rounds.RunAsync(3, async random =>
     {
         const int Writers = 8;
         const int PutsEach = 100;

@@ -11,7 +11,7 @@ public sealed class CoordinationSimulationTests
 
     /// <summary>RAFTKV_SEEDS is the first seed and the number of seeds.</summary>
     [Fact(Explicit = true)]
-    public void Range_reads_and_locks_hold_for_many_seeds() => Run(Array.ConvertAll(
+    public void Range_read_and_lock_invariants_hold_for_many_seeds() => Run(Array.ConvertAll(
         (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1,2000").Split(','), static text => int.Parse(text, CultureInfo.InvariantCulture)));
 
     [Fact]
