@@ -14,7 +14,7 @@ public sealed class DamageTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_bit_flip_in_a_log_entry_that_is_not_yet_in_the_store_fails_startup_and_names_the_file()
+    public async Task A_bit_flip_in_an_uncheckpointed_log_entry_fails_startup_and_names_the_file()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder, checkpointKib: 65536);
@@ -25,7 +25,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public async Task A_bit_flip_in_a_log_entry_that_is_already_in_the_store_is_reported_and_loses_no_data()
+    public async Task A_bit_flip_in_a_checkpointed_log_entry_is_reported_and_loses_no_data()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder, isHalfInStore: true);
@@ -48,7 +48,7 @@ public sealed class DamageTests
     }
 
     [Fact]
-    public async Task A_bit_flip_at_the_end_of_the_log_is_reported_and_no_wrong_value_is_served()
+    public async Task A_bit_flip_in_the_log_tail_is_reported_and_never_served()
     {
         using TemporaryFolder folder = new();
         await FillAsync(folder);

@@ -41,7 +41,7 @@ public sealed class StuckPeerTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Writes_stay_within_the_memory_budget_while_a_follower_is_frozen_and_it_catches_up_later()
+    public async Task A_frozen_follower_catches_up_later_and_its_peers_stay_within_their_memory_budget()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "Signals are sent with kill, and what waits in a socket stands in /proc.");
         using TemporaryFolder folder = new();

@@ -75,7 +75,7 @@ public sealed class AuditTests : IDisposable
     }
 
     [Fact]
-    public void The_fields_of_an_unknown_request_are_described_without_any_text_that_may_be_a_value()
+    public void The_audit_of_an_unknown_request_omits_text_that_may_be_a_value()
     {
         using JsonDocument request = JsonDocument.Parse("""{"key":"YT8/","payload":"secret","deep":{"days":30,"force":true,"dry":false}}""");
         AuditTarget target = new();

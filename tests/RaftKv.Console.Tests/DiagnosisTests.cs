@@ -8,7 +8,7 @@ public sealed class DiagnosisTests
     private static readonly DateTimeOffset Now = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     [Fact]
-    public void Lag_is_reported_for_a_member_that_lacks_old_entries_but_not_for_one_that_trails_a_busy_leader()
+    public void Lag_is_reported_for_a_stuck_member_but_not_for_one_trailing_a_busy_leader()
     {
         ClusterFacts earlier = Three(committed: 1000);
         ClusterFacts busy = Three(committed: 900_000, third => third.Applied = 1000);
@@ -32,7 +32,7 @@ public sealed class DiagnosisTests
     }
 
     [Fact]
-    public void After_quorum_loss_the_advice_picks_the_survivor_with_the_newest_term_over_the_longest_log()
+    public void Recovery_advice_prefers_the_survivor_with_the_newest_term_over_the_longest_log()
     {
         ClusterFacts facts = new()
         {

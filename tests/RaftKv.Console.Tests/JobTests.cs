@@ -9,7 +9,7 @@ namespace RaftKv.WebConsole.Tests;
 public sealed class JobTests
 {
     [Fact]
-    public async Task A_job_is_listed_with_its_last_run_next_run_and_last_error_unless_its_keys_are_confidential()
+    public async Task Non_confidential_jobs_are_listed_with_their_last_run_next_run_and_last_error()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(add: static store => store
             .AddJob<FailsAfterOneRun>("report", TimeSpan.FromMilliseconds(100)).AddJob<FailsAfterOneRun>("secret", "0 2 29 2 *", "UTC")

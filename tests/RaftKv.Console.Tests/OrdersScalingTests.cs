@@ -10,7 +10,7 @@ public sealed class OrdersScalingTests
         await LiveAsync(sizes: [], rollouts: 1, killsVoter: false);
 
     [Fact(Explicit = true)]
-    public async Task No_request_fails_while_scaling_from_three_to_twenty_replicas_and_back_or_in_ten_rollouts()
+    public async Task No_request_fails_during_ten_rollouts_or_scaling_between_three_and_twenty_replicas()
     {
         IReadOnlyCollection<string> failures = await LiveAsync(sizes: [7, 20, 3, 5], rollouts: 10, killsVoter: true);
 

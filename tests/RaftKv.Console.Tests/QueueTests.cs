@@ -11,7 +11,7 @@ namespace RaftKv.WebConsole.Tests;
 public sealed class QueueTests
 {
     [Fact]
-    public async Task A_queue_is_listed_and_its_dead_letters_are_requeued_or_deleted_unless_its_keys_are_confidential()
+    public async Task Non_confidential_queues_are_listed_and_their_dead_letters_can_be_requeued_or_deleted()
     {
         await using ConsoleHost host = await ConsoleHost.StartAsync(
             static console => console.AllowsWrites = true,

@@ -161,7 +161,7 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_limit_set_after_the_API_is_added_applies_if_the_API_has_the_only_port()
+    public async Task Limits_set_after_adding_the_API_apply_if_it_has_the_only_port()
     {
         await using WebApplication app = await StartAsync([], null, static kestrel => kestrel.Limits.Http2.MaxStreamsPerConnection = 7);
         Assert.Equal(7, await StreamsMaxAsync(_etcd));

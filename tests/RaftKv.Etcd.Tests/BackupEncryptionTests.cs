@@ -20,7 +20,7 @@ public sealed class BackupEncryptionTests : IDisposable
 
     [Fact]
     [Long]
-    public async Task A_server_saves_encrypted_backups_and_the_tool_reads_them_and_its_snapshots_only_with_the_key()
+    public async Task The_tool_reads_encrypted_server_backups_and_snapshots_only_with_the_key()
     {
         (Seat seat, string backups, string snapshot) = (new(_folder.Path, "lost"), PathOf("backups"), PathOf("a.db"));
         await using (await ServerRun.Here([.. seat.Flags(), $"--backup-folder={backups}", "--backup-interval=100ms", _withKey]).ServesAsync())

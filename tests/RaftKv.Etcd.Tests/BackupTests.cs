@@ -20,7 +20,7 @@ public sealed class BackupTests : IAsyncDisposable
     public Task The_backups_page_commands_print_the_documented_output() => MigrationPageTests.FollowAsync("backups.md", 8, "etcdctl", "bash");
 
     [Fact]
-    public async Task After_leader_kills_and_the_loss_of_all_disks_a_restore_recovers_the_revision_before_a_deletion()
+    public async Task A_restore_after_losing_all_disks_recovers_the_revision_before_a_deletion()
     {
         Seat[] seats = Seats("old");
         ServerRun Start(Seat seat) => Keep(ServerRun.Apart(
@@ -59,7 +59,7 @@ public sealed class BackupTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Empty_servers_with_a_restore_folder_start_with_the_saved_keys_and_users_and_new_members()
+    public async Task Empty_servers_restore_keys_and_users_from_a_folder_but_use_their_own_membership()
     {
         await SaveOneKeyAndOneUserAsync();
         Seat[] seats = Seats("new");

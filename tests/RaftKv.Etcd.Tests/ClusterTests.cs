@@ -38,7 +38,7 @@ public sealed partial class ClusterTests
     }
 
     [Fact]
-    public async Task Every_member_refuses_to_promote_an_unstarted_learner_or_to_remove_a_voter_needed_for_quorum()
+    public async Task Every_member_refuses_to_promote_an_unstarted_learner_or_remove_an_essential_voter()
     {
         Programs.Require("etcdctl");
         TestServer[] members = await TestServer.StartThreeAsync();

@@ -126,7 +126,7 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
-    public async Task The_secret_is_read_from_a_file_or_a_variable_and_each_connection_mistake_is_reported()
+    public async Task The_tool_reads_the_secret_from_a_file_or_variable_and_explains_connection_errors()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers().StartAsync(1);
         string file = Path.Combine(cluster.Folder, "secret");

@@ -47,7 +47,7 @@ public sealed class MemoryPoolTests
     }
 
     [Fact]
-    public async Task A_stalled_call_is_aborted_only_when_others_wait_and_an_active_call_is_never_aborted()
+    public async Task Only_stalled_calls_are_aborted_and_only_when_other_calls_wait()
     {
         (Reservation stalled, Reservation working) = (_pool.TryReserve(50)!, _pool.TryReserve(50)!);
         stalled.AwaitClient(stalled.Dispose);

@@ -140,7 +140,7 @@ public sealed class OfflineToolTests : IDisposable
     }
 
     [Fact]
-    public async Task Forcing_a_new_cluster_works_on_a_stopped_server_and_is_rejected_on_a_running_one()
+    public async Task Forcing_a_new_cluster_works_only_on_a_stopped_server()
     {
         await using LivingMember first = new("a", _folder.Path);
         string[] command = ["force-new-cluster", $"--data-dir={first.DataDirectory}", "--yes"];

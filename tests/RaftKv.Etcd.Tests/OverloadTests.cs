@@ -40,7 +40,7 @@ public sealed class OverloadTests
 
     [Long]
     [Fact]
-    public async Task A_deletion_whose_response_would_be_too_large_is_refused_with_a_code_that_clients_do_not_retry()
+    public async Task A_deletion_with_an_oversized_response_fails_with_a_non_retryable_code()
     {
         using TemporaryFolder folder = new();
         Seat a = new(folder.Path, "a");

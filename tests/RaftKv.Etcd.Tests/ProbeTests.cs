@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Tests;
 public sealed class ProbeTests
 {
     [Fact]
-    public async Task A_member_that_waits_for_a_quorum_is_live_and_holds_calls_until_it_has_one()
+    public async Task A_member_waiting_for_quorum_is_live_and_delays_calls_until_it_has_quorum()
     {
         using TemporaryFolder folder = new();
         Seat[] three = [new(folder.Path, "a"), new(folder.Path, "b"), new(folder.Path, "c")];

@@ -98,7 +98,7 @@ public sealed class SettingsTests : IDisposable
 
     [Long]
     [Fact]
-    public async Task A_null_or_empty_data_directory_means_the_default_unless_a_directory_named_null_has_data()
+    public async Task A_null_data_directory_means_the_default_unless_a_directory_named_null_has_data()
     {
         Seat a = new(_folder.Path, "a");
         string[] byFile = [.. ServerRun.Own, $"--config-file={await FileAsync(a, "data-dir: null")}"];

@@ -39,7 +39,7 @@ public sealed class SignInTests
     }
 
     [Fact]
-    public async Task A_certificate_is_accepted_as_a_JWT_public_key_and_a_file_without_a_usable_key_is_reported()
+    public async Task A_certificate_works_as_a_JWT_public_key_and_unusable_key_files_are_reported()
     {
         using CertificateFolder files = new();
         string keys = $"priv-key={files["server.key"]},pub-key={files["server.crt"]}";

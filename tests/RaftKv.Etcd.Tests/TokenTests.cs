@@ -45,7 +45,7 @@ public sealed class TokenTests
     [Theory]
     [InlineData("raftkv")]
     [InlineData("etcd")]
-    public async Task A_JSON_web_token_is_valid_only_within_its_lifetime_and_with_a_user_and_a_revision(string program)
+    public async Task A_JWT_is_valid_only_within_its_lifetime_and_with_a_user_and_revision(string program)
     {
         using TemporaryFolder files = new();
         string key = Path.Combine(files.Path, "secret");

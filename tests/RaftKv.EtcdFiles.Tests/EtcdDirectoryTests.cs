@@ -74,7 +74,7 @@ public sealed class EtcdDirectoryTests
     [Theory]
     [InlineData(1ul, 3ul)]
     [InlineData(2ul, 2ul)]
-    public void An_entry_is_committed_if_the_sole_voter_has_it_but_not_if_only_a_learner_has_it(ulong self, ulong known)
+    public void An_entry_counts_as_committed_on_the_sole_voter_but_not_on_a_learner(ulong self, ulong known)
     {
         using EtcdSample sample = new("snapshot-3.5.30");
         string directory = Path.Combine(sample.Root, "restored");

@@ -61,7 +61,7 @@ public sealed class LivedLogTests : IDisposable
     }
 
     [Fact]
-    public void An_etcd_3_7_directory_is_rejected_if_the_database_of_its_newest_snapshot_is_missing()
+    public void An_etcd_3_7_directory_without_its_newest_snapshot_database_is_rejected()
     {
         LaterEtcd.ConvertDirectory(_directory, "3.7.0");
         Read("1/1 s2/9 c9");

@@ -21,7 +21,7 @@ public sealed class BadSettingTests
     [InlineData("ten", false)]
     [InlineData("-1", true)]
     [InlineData("-1", false)]
-    public async Task A_bad_value_is_logged_and_the_last_good_value_is_used_until_it_is_corrected(string bad, bool isWatched)
+    public async Task A_bad_value_is_logged_and_the_last_good_value_stays_in_effect(string bad, bool isWatched)
     {
         using TemporaryFolder folder = new();
         await using TestHost host = await StartAsync(folder);

@@ -21,7 +21,7 @@ public sealed class JointShutdownTests : IAsyncDisposable
     [InlineData(false, true)]
     [InlineData(true, false)]
     [InlineData(true, true)]
-    public async Task In_a_joint_shutdown_the_slowest_replica_can_still_write_and_the_last_backup_has_its_write(bool usesPeers, bool isLeaderSlow)
+    public async Task In_a_joint_shutdown_a_write_by_the_slowest_replica_reaches_the_last_backup(bool usesPeers, bool isLeaderSlow)
     {
         await StartAsync(usesPeers);
         TestHost slow = _hosts.First(host => (host.Store.Status.Leader == host.Store.Status.NodeId) == isLeaderSlow);

@@ -77,7 +77,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void Backup_and_restore_folders_are_relative_to_the_content_root_and_an_empty_one_is_unset()
+    public void Backup_and_restore_folders_are_relative_to_the_content_root_and_unset_if_empty()
     {
         KeyValueStoreOptions store = Setup(new()
         {

@@ -112,7 +112,7 @@ public sealed class StartTests
     }
 
     [Fact]
-    public async Task A_store_that_cannot_be_opened_lets_a_slow_startup_finish_before_it_stops_the_host()
+    public async Task A_store_that_cannot_open_stops_the_host_only_after_startup_has_finished()
     {
         using TemporaryFolder folder = new();
         await using TestHost first = await TestHost.StartAsync(folder);

@@ -89,7 +89,7 @@ public sealed class ExampleTests : IDisposable
     }
 
     [Fact(Timeout = 900_000)]
-    public async Task Grains_and_reminders_continue_with_their_state_after_a_killed_silo_a_rolling_restart_and_a_full_restart()
+    public async Task Grains_and_reminders_survive_a_killed_silo_a_rolling_restart_and_a_full_restart()
     {
         await _replicas.BuildAsync("Run Orleans", "RaftKv.Orleans", Alarms);
         await _replicas.StartAsync(0, 1, 2);

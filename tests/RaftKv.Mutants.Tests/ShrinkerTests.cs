@@ -11,7 +11,7 @@ public sealed class ShrinkerTests
     [InlineData("VoteTwice", 10)]
     [InlineData("ForgetVoteOnRestart", 20)]
     [InlineData("CountAmnesiac", 20)]
-    public void A_failing_schedule_shrinks_to_a_short_trace_that_fails_with_the_bug_and_passes_without(string name, int commandsMax)
+    public void A_failing_schedule_shrinks_to_a_short_trace_that_fails_only_with_the_bug(string name, int commandsMax)
     {
         string text = "";
         IReadOnlyList<string> few = ActiveMutant.With(name, () =>

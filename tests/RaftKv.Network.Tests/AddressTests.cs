@@ -11,7 +11,7 @@ public sealed class AddressTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_host_whose_name_resolves_to_loopback_or_a_local_bridge_is_recorded_at_its_real_address(bool hasBridge)
+    public async Task The_real_address_is_recorded_when_a_host_name_resolves_to_a_local_one(bool hasBridge)
     {
         using TestNetwork network = TestNetwork.Create();
         TestHost[] hosts = Machines(network);

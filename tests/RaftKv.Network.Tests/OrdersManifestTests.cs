@@ -11,7 +11,7 @@ namespace RaftKv.Tests.Network;
 public sealed class OrdersManifestTests
 {
     [Fact]
-    public async Task The_manifest_pods_pass_their_probes_serve_the_shop_and_hide_the_console_from_other_machines()
+    public async Task The_manifest_pods_pass_their_probes_serve_the_shop_and_keep_the_console_local()
     {
         using TestNetwork network = TestNetwork.Create();
         YamlNode set = Read("orders.yaml", "StatefulSet");

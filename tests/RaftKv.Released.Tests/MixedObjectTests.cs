@@ -44,7 +44,7 @@ public sealed class MixedObjectTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Replicas_of_both_releases_agree_on_the_outcome_of_a_command_that_only_one_can_apply(bool isReleaseFixed)
+    public async Task Both_releases_agree_on_the_outcome_of_a_command_that_only_one_can_apply(bool isReleaseFixed)
     {
         (LibraryContext released, LibraryContext today) = (LastRelease(), new LibraryContext(AppContext.BaseDirectory));
         (LibraryContext canary, LibraryContext others) = isReleaseFixed ? (released, today) : (today, released);

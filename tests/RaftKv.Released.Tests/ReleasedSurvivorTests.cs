@@ -16,7 +16,7 @@ public sealed class ReleasedSurvivorTests : IAsyncDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Empty_members_beside_a_survivor_do_not_bootstrap_and_advise_a_recovery_that_keeps_the_data(bool isReleased)
+    public async Task Empty_members_beside_a_survivor_advise_recovery_instead_of_bootstrapping(bool isReleased)
     {
         string? former = isReleased ? Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE") : ServerProcess.RaftKv;
         Assert.SkipWhen(string.IsNullOrEmpty(former), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");

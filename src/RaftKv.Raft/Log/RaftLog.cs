@@ -67,7 +67,7 @@ internal sealed class RaftLog
     /// <summary>
     /// Removes an entry and all later entries. A batch in flight may still write removed entries, which must not count as durable, so the batch's
     /// recorded end is lowered. An index that is written twice is durable only after the second write. Test:
-    /// RaftLogTests.An_entry_replaced_while_its_write_is_in_flight_is_durable_only_after_the_second_write.
+    /// RaftLogTests.An_entry_replaced_during_its_write_is_durable_only_after_the_second_write.
     /// </summary>
     public void TruncateFrom(LogIndex index)
     {

@@ -19,7 +19,7 @@ public sealed class WithdrawalTests
 
     [Fact]
     [Long]
-    public async Task A_connected_member_is_cut_off_when_its_authority_is_removed_and_the_reload_is_logged()
+    public async Task Removing_a_certificate_authority_disconnects_its_member_and_logs_the_reload()
     {
         using CertificateFolder kept = new(), removed = new("old-ca");
         string both = File.ReadAllText(kept["ca.crt"]) + "\n" + File.ReadAllText(removed["ca.crt"]);

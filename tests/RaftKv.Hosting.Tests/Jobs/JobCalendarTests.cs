@@ -14,7 +14,7 @@ public sealed class JobCalendarTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_daily_job_runs_every_day_for_four_months_although_the_application_is_deployed_twice_a_day(int members)
+    public async Task A_daily_job_runs_every_day_for_four_months_despite_frequent_deployments(int members)
     {
         await using JobFleet fleet = await CreateAsync(members);
         await fleet.StartAsync();

@@ -21,7 +21,7 @@ public sealed class JobRunTests
     private static readonly DateTimeOffset First = Time("2031-01-02 02:00");
 
     [Fact]
-    public async Task A_run_that_throws_is_logged_reported_and_retried_with_backoff_while_the_host_keeps_running()
+    public async Task A_failed_run_is_reported_and_retried_with_backoff_without_stopping_the_host()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         fleet.Work = static (_, _) => throw new IOException("No printer.");
@@ -66,7 +66,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_run_interrupted_by_a_deployment_restarts_with_the_same_due_time_and_a_higher_token(int members)
+    public async Task An_interrupted_run_restarts_with_the_same_due_time_and_a_higher_fencing_token(int members)
     {
         await using JobFleet fleet = await CreateAsync(members, "2031-01-02 01:59:59");
         fleet.Work = static (_, cancel) => Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancel);
@@ -147,7 +147,7 @@ public sealed class JobRunTests
     }
 
     [Fact]
-    public async Task A_completion_whose_outcome_is_unknown_is_committed_once_and_the_job_does_not_run_again()
+    public async Task A_completion_with_an_unknown_outcome_commits_once_and_does_not_rerun_the_job()
     {
         await using JobFleet fleet = await CreateAsync(members: 1);
         int losses = 0;

@@ -27,7 +27,7 @@ public sealed class InvalidationTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task A_set_a_removal_and_a_removal_by_tag_evict_the_other_replicas_copies_and_nothing_else(bool isRemote)
+    public async Task Sets_and_removals_evict_only_the_affected_entries_on_other_replicas(bool isRemote)
     {
         await using TestStore test = await TestStore.StartAsync(isRemote);
         HybridCache[] caches = [await ReplicaAsync(test.Store), await ReplicaAsync(test.Store), await ReplicaAsync(test.Store)];

@@ -30,7 +30,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_stale_or_missing_ETag_fails_a_write_or_clear_even_if_the_state_was_recreated()
+    public async Task A_stale_or_missing_ETag_fails_writes_and_clears_even_on_recreated_state()
     {
         GrainState<List<string>> winner = new(["tea"]);
         await Storage.WriteStateAsync("items", Cart, winner);
@@ -64,7 +64,7 @@ public abstract class GrainStorageTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_write_with_an_unknown_outcome_is_reported_and_must_be_reread_before_the_next_write()
+    public async Task After_a_write_with_an_unknown_outcome_the_state_must_be_read_again()
     {
         Interposed store = new(Test.Store) { After = _ => Task.FromException(new RaftKvException("Timed out.", WriteOutcome.Unknown)) };
         IGrainStorage storage = Silo(store: store).GetRequiredKeyedService<IGrainStorage>("s");

@@ -33,7 +33,7 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task A_write_fails_without_effect_for_a_stale_version_a_stale_etag_a_duplicate_row_or_a_missing_row()
+    public async Task Writes_with_stale_versions_stale_etags_or_duplicate_or_missing_rows_change_nothing()
     {
         TableVersion stale = (await Table.ReadAllAsync()).Version.Next();
         await InsertAsync(Entry(1));
@@ -80,7 +80,7 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task Cleanup_removes_only_dead_silos_without_a_recent_update_and_a_late_heartbeat_leaves_no_key()
+    public async Task Cleanup_removes_only_long_dead_silos_and_a_late_heartbeat_leaves_no_key()
     {
         MembershipEntry[] dead = [.. Enumerable.Range(1, 4).Select(port => Entry(port, SiloStatus.Dead))];
         DateTime limit = Noon.AddDays(1);
@@ -127,7 +127,7 @@ public abstract class MembershipTests(bool isRemote) : ProviderTests(isRemote)
     }
 
     [Fact]
-    public async Task The_table_is_stored_in_format_1_and_a_foreign_value_is_reported_with_its_key()
+    public async Task The_table_uses_format_1_and_reports_foreign_values_with_their_keys()
     {
         MembershipEntry entry = Entry(1);
         entry.AddSuspector(Entry(2).SiloAddress, Noon);

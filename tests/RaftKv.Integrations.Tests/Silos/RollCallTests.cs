@@ -14,7 +14,7 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
     private static readonly TimeSpan Brief = TimeSpan.FromMilliseconds(20);
 
     [Fact]
-    public async Task A_running_silo_answers_a_joining_silo_and_a_client_without_waiting_for_its_periodic_heartbeat()
+    public async Task A_running_silo_answers_joining_silos_and_clients_before_its_next_periodic_heartbeat()
     {
         await JoinAsync(1, Never);
         await JoinAsync(2, Never);

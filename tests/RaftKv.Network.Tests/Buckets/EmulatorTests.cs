@@ -58,7 +58,7 @@ public sealed class EmulatorTests(Emulators emulators) : IClassFixture<Emulators
     }
 
     [Theory, MemberData(nameof(Services))]
-    public async Task An_idle_cluster_rarely_lists_the_bucket_and_detects_a_truncated_file_by_its_last_bytes(Service service)
+    public async Task An_idle_cluster_rarely_lists_the_bucket_but_still_detects_a_truncated_file(Service service)
     {
         ConcurrentQueue<HttpResponseMessage> responses = [];
         IBackupTarget target = await emulators.OpenAsync(service, "idle", responses);

@@ -45,7 +45,7 @@ public sealed class CommandMemoryTests
     }
 
     [Fact]
-    public void A_buffer_that_waits_to_be_applied_is_not_reused_after_the_core_drops_its_entry()
+    public void A_buffer_is_not_reused_until_its_entry_is_applied()
     {
         for (int round = 0; round < 10 * Stretch / 100; round++)
         {

@@ -34,7 +34,7 @@ public sealed class ForwardedProposalTests
     }
 
     [Fact]
-    public void A_forwarded_proposal_is_proposed_again_when_an_entry_of_a_later_term_is_applied_first()
+    public void A_forwarded_proposal_is_resent_when_an_entry_of_a_later_term_applies_first()
     {
         Forward();
         long first = _member.LastForwarded.Proposals.Span[0].RequestId;

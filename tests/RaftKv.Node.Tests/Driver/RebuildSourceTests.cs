@@ -18,7 +18,7 @@ public sealed class RebuildSourceTests
     public RebuildSourceTests() => _member.Input(new StateDistrustedInput(LogPosition.Zero));
 
     [Fact]
-    public void A_member_whose_peers_were_all_replaced_gets_the_new_members_from_the_leader_and_fetches_from_them()
+    public void A_member_whose_peers_were_all_replaced_fetches_from_the_new_members()
     {
         Run(ticks: 30, isLed: true);
         Assert.Contains(Four, _member.Asked);

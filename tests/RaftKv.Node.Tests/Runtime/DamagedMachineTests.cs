@@ -18,7 +18,7 @@ public sealed class DamagedMachineTests
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_member_whose_state_files_cannot_be_opened_keeps_them_and_is_rebuilt_from_a_snapshot()
+    public async Task A_member_keeps_its_unreadable_state_files_and_is_rebuilt_from_a_snapshot()
     {
         await using TestCluster cluster = await WrittenAsync(3);
         await cluster.StopAsync(3);
@@ -36,7 +36,7 @@ public sealed class DamagedMachineTests
     }
 
     [Fact]
-    public async Task A_sole_member_with_a_released_log_and_damaged_state_refuses_to_start_and_keeps_its_files()
+    public async Task A_sole_member_with_damaged_state_and_a_released_log_refuses_to_start()
     {
         await using TestCluster cluster = await WrittenAsync(1);
         await cluster.StopAsync(1);

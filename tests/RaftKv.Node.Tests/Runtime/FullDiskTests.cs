@@ -92,7 +92,7 @@ public sealed class FullDiskTests
     // A pending write of the previous run, such as a vote, is acknowledged as soon as it is written. A new run that started from the log before that
     // write could vote again in the same term.
     [Fact]
-    public async Task A_group_that_stopped_on_a_full_disk_restarts_only_after_its_pending_writes_are_durable()
+    public async Task A_group_stopped_on_a_full_disk_restarts_only_once_pending_writes_are_durable()
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         RecordingLogger log = new();

@@ -41,7 +41,7 @@ public sealed class JoinTests
     }
 
     [Fact]
-    public async Task A_node_that_was_added_by_its_address_can_look_up_its_id_at_any_member()
+    public async Task Any_member_can_look_up_a_node_ID_by_its_address()
     {
         await using TestCluster cluster = new(3) { StopTimeout = StopTimeout };
         await cluster.StartAllAsync();

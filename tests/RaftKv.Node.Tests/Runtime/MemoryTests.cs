@@ -15,7 +15,7 @@ public sealed class MemoryTests
 
     [Long]
     [Fact]
-    public async Task A_flood_on_groups_with_stuck_state_machines_stays_within_the_budget_and_does_not_block_other_groups()
+    public async Task Flooded_groups_with_stuck_state_machines_stay_within_budget_and_block_no_other_group()
     {
         const int Groups = 200;
         SimulatedDisk disk = new(new SplittableRandom(1));
@@ -62,7 +62,7 @@ public sealed class MemoryTests
 
     [Long]
     [Fact]
-    public async Task A_member_with_a_hung_disk_stays_within_the_budget_blocks_no_peer_and_catches_up_later()
+    public async Task A_member_with_a_hung_disk_stays_within_budget_and_blocks_no_peer()
     {
         const int Groups = 30;
         await using HostCluster cluster = new(3) { ClusterId = "hanging", MemoryBytesMax = 40L * 1024 * 1024 };

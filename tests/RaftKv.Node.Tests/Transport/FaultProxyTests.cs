@@ -32,7 +32,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_leader_that_can_send_but_not_receive_is_replaced_and_no_write_is_lost_or_duplicated() => await RunAsync(
+    public async Task A_leader_that_cannot_receive_is_replaced_without_losing_or_duplicating_writes() => await RunAsync(
         async () =>
         {
             RaftNode deaf = await _cluster.UntilLeaderAsync();

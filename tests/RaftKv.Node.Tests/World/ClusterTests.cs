@@ -109,7 +109,7 @@ public sealed class ClusterTests
     }
 
     [Fact]
-    public void The_log_is_released_once_all_members_have_it_and_is_retained_for_a_lagging_member()
+    public void The_log_is_retained_until_all_members_have_it()
     {
         SimulatedCluster cluster = ClusterOf(3, seed: 8, checkpointEvery: 10);
         cluster.RunUntil(() => cluster.Leader is not null);

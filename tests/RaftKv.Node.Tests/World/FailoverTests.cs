@@ -68,7 +68,7 @@ public sealed class FailoverTests
     }
 
     [Fact]
-    public void A_write_that_was_lost_with_a_followers_connection_is_forwarded_again_when_the_same_leader_returns()
+    public void A_forwarded_write_lost_in_a_disconnect_is_resent_when_the_same_leader_returns()
     {
         SimulatedCluster cluster = SimulatedList.Settled(1, commands: 0);
         (SimulatedNode leader, SimulatedNode follower) = (cluster.Leader!, SimulatedList.Followers(cluster)[0]);

@@ -16,7 +16,7 @@ public sealed class FormatTests
     private readonly SortedList<LogIndex, int> _formats = [];
 
     [Fact]
-    public void A_format_becomes_active_at_the_same_entry_on_all_members_once_the_last_one_supports_it()
+    public void A_format_activates_at_the_same_entry_everywhere_once_all_members_support_it()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -224,7 +224,7 @@ public sealed class FormatTests
     }
 
     [Fact]
-    public void A_cluster_whose_builds_dropped_the_first_format_activates_a_newer_one_before_its_first_command()
+    public void Builds_without_the_first_format_activate_a_newer_format_before_the_first_command()
     {
         for (ulong seed = 1; seed <= 5; seed++)
         {

@@ -129,7 +129,7 @@ public sealed class JointShutdownTests
     }
 
     [Fact]
-    public void A_notice_matches_the_wire_format_and_is_rejected_if_truncated_or_of_an_unknown_phase()
+    public void A_shutdown_notice_matches_the_wire_format_and_malformed_notices_are_rejected()
     {
         ShutdownNotice notice = new(9, ShutdownPhase.Drained);
         byte[] bytes = notice.Encode();

@@ -12,7 +12,7 @@ public sealed class LateFounderTests
     private static readonly LogFormatRange Former = new(LogFormat.First, new LogFormat(3, 1));
 
     [Fact]
-    public void Two_of_three_initial_members_get_the_newest_format_and_an_identity_and_the_third_follows()
+    public void Two_of_three_initial_members_establish_the_format_and_identity_without_the_third()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {

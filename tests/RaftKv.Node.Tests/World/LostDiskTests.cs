@@ -9,7 +9,7 @@ namespace RaftKv.Node.Tests.World;
 public sealed class LostDiskTests
 {
     [Fact]
-    public void A_member_with_an_empty_disk_is_part_of_the_quorum_only_after_it_is_readmitted()
+    public void A_wiped_member_is_part_of_the_quorum_only_after_it_is_readmitted()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {
@@ -37,7 +37,7 @@ public sealed class LostDiskTests
     }
 
     [Fact]
-    public void A_leader_that_loses_its_disk_rejoins_as_a_follower_and_no_acknowledged_write_is_lost()
+    public void A_wiped_leader_rejoins_as_a_follower_and_no_acknowledged_write_is_lost()
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(20); seed++)
         {

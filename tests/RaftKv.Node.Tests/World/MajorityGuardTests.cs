@@ -16,7 +16,7 @@ public sealed class MajorityGuardTests
     [InlineData("demote", 0)]
     [InlineData("replace", 0)]
     [InlineData("add a witness", 0)]
-    public void A_change_that_needs_a_dead_voter_is_refused_even_if_the_voter_has_just_died(string kind, long deadMicros)
+    public void A_membership_change_that_would_lose_quorum_is_refused_right_after_a_voter_dies(string kind, long deadMicros)
     {
         for (ulong seed = 1; seed <= (ulong)Seeds.QuickRounds(10); seed++)
         {

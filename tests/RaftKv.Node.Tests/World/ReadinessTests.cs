@@ -41,7 +41,7 @@ public sealed class ReadinessTests
     }
 
     [Fact]
-    public void A_learner_is_ready_once_it_has_caught_up_and_not_while_it_is_cut_off()
+    public void A_learner_is_ready_only_while_it_is_connected_and_caught_up()
     {
         SimulatedCluster cluster = Settled(1);
         SimulatedNode learner = cluster.AddNode();

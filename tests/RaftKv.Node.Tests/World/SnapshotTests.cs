@@ -70,7 +70,7 @@ public sealed class SnapshotTests
     }
 
     [Fact]
-    public void A_crash_at_any_disk_operation_of_an_installation_leaves_the_old_state_or_the_new()
+    public void Installing_a_snapshot_is_atomic_across_a_crash_at_any_disk_operation()
     {
         int interrupted = 0;
         for (int fatal = 1; fatal <= 60; fatal++)

@@ -7,7 +7,7 @@ namespace RaftKv.Raft.Tests.Log;
 public sealed class RaftLogTests
 {
     [Fact]
-    public void An_entry_replaced_while_its_write_is_in_flight_is_durable_only_after_the_second_write()
+    public void An_entry_replaced_during_its_write_is_durable_only_after_the_second_write()
     {
         RaftLog log = NewLog();
         Append(log, 1, 3);

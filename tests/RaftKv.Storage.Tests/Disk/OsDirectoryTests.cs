@@ -75,7 +75,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_write_past_the_end_extends_the_file_and_a_read_past_the_end_reports_damage()
+    public void Writes_past_the_end_extend_the_file_and_reads_past_it_report_damage()
     {
         using IStorageDirectory directory = OsDirectory.Open(_path);
         using IStorageFile file = directory.Create("data");
@@ -147,7 +147,7 @@ public sealed class OsDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_directory_that_is_reached_by_two_paths_is_locked_by_one_holder_at_a_time()
+    public void A_directory_lock_is_exclusive_even_through_a_symbolic_link()
     {
         Requires.SymbolicLinks();
         using IStorageDirectory directory = OsDirectory.Open(_path);

@@ -22,7 +22,7 @@ public class DiskFullTests
     };
 
     [Fact]
-    public void On_a_full_disk_of_any_size_the_store_uses_its_reserve_to_free_space_and_continues()
+    public void The_store_recovers_through_its_reserve_on_a_full_disk_of_any_size()
     {
         for (int i = 0; i < Capacities; i++)
             Run(FirstCapacityBytes + i * CapacityStepBytes);

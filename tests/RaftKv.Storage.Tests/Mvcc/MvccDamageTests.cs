@@ -14,7 +14,7 @@ public class MvccDamageTests
     private static readonly MvccOptions Options = new() { PageSizeBytes = PageBytes, CacheBytes = 1 << 20 };
 
     [Fact]
-    public void A_flipped_bit_in_any_page_is_reported_with_file_and_offset_and_never_read_as_data()
+    public void A_bit_flip_in_any_page_is_reported_with_its_location_and_never_served()
     {
         (SimulatedDisk disk, VersionModel model) = Filled(7);
         byte[] whole = disk.ReadFile("store.db");

@@ -134,7 +134,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_key_at_the_size_limit_is_accepted_and_a_longer_key_is_rejected_without_changes()
+    public void Keys_are_accepted_up_to_the_size_limit_and_rejected_beyond_it()
     {
         using MvccStore store = Open();
         var longest = new byte[MvccStore.KeyBytesMax];

@@ -42,7 +42,7 @@ public class WriteCostTests(ITestOutputHelper output)
     [InlineData(65_535)]
     [InlineData(65_537)]
     [InlineData(1_000_000)]
-    public void A_large_value_is_written_as_whole_pages_so_that_the_system_need_not_read_them_first(int valueBytes)
+    public void A_large_value_is_written_as_whole_pages(int valueBytes)
     {
         var random = new SplittableRandom(1);
         var disk = new SimulatedDisk(random);

@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Tests.Trees;
 public class BTreeStoreTests
 {
     [Fact]
-    public void A_key_at_the_size_limit_is_accepted_and_a_longer_key_is_rejected_without_changes()
+    public void Keys_are_accepted_up_to_the_size_limit_and_rejected_beyond_it()
     {
         var disk = new SimulatedDisk(new SplittableRandom(1));
         var longest = new byte[BTreeStore.KeyBytesMax];
@@ -32,7 +32,7 @@ public class BTreeStoreTests
     }
 
     [Fact]
-    public void Keys_that_differ_only_at_the_end_of_32_KiB_are_told_apart_ordered_and_deleted()
+    public void Keys_of_32_KiB_that_differ_only_in_their_last_byte_stay_distinct()
     {
         const int keys = 40;
         var disk = new SimulatedDisk(new SplittableRandom(1));

@@ -24,7 +24,7 @@ public sealed class WalCorruptionTests
     }
 
     [Fact]
-    public void Any_changed_byte_of_a_killed_log_is_reported_and_at_most_the_last_write_is_cut_off()
+    public void Corruption_in_a_killed_log_is_reported_and_truncates_at_most_the_last_write()
     {
         (SimulatedDisk disk, string file, int used) = WriteLog(close: false);
         byte[] content = disk.ReadFile(file);

@@ -56,7 +56,7 @@ public sealed class WalDamageAfterwardsTests
     }
 
     [Fact]
-    public void A_state_survives_the_release_of_its_segment_if_the_next_segment_has_a_damaged_start()
+    public void A_group_state_survives_segment_release_despite_damage_to_the_next_segment()
     {
         SimulatedDisk disk = WalWorld.Disk();
         int last = 0;

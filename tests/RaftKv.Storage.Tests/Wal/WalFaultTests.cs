@@ -37,7 +37,7 @@ public sealed class WalFaultTests
     }
 
     [Fact]
-    public void A_flush_that_fails_at_any_position_stops_the_log_and_reopening_finds_all_acknowledged_batches()
+    public void Any_failed_flush_stops_the_log_and_loses_no_acknowledged_batch()
     {
         for (long position = 1; ; position++)
         {

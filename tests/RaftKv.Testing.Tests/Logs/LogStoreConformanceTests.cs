@@ -39,7 +39,7 @@ public sealed class LogStoreConformanceTests
     [InlineData(Flaw.SyncsBeforeItWrites)]
     [InlineData(Flaw.SyncsOnlyItsFirstFlush)]
     [InlineData(Flaw.SyncsOnlyEntries)]
-    public void A_missing_fsync_on_real_files_is_detected_or_the_case_reports_that_it_is_inconclusive(Flaw flaw)
+    public void A_missing_fsync_on_real_files_is_detected_or_reported_as_inconclusive(Flaw flaw)
     {
         using LogStoreHarness harness = OnFiles(flaw);
         if (harness.CutsPower)

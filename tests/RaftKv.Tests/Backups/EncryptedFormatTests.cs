@@ -32,7 +32,7 @@ public sealed class EncryptedFormatTests
     }
 
     [Fact]
-    public void Every_changed_byte_and_every_truncation_is_reported_as_damage_and_not_as_a_wrong_key()
+    public void Corruption_and_truncation_are_reported_as_damage_and_not_as_a_wrong_key()
     {
         byte[] file = Join(BackupFile.Write(Name, [Content(40)], Keys));
         static byte[] Read(byte[] bytes) => Join(BackupFile.Read(Name, new MemoryStream(bytes), Keys));

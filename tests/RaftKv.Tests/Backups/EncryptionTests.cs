@@ -68,7 +68,7 @@ public sealed class EncryptionTests : IAsyncDisposable
     [InlineData(null, New)]
     [InlineData(Old, New)]
     [InlineData(Old, null)]
-    public async Task After_a_change_of_key_the_chain_continues_and_the_newest_state_needs_only_the_new_key(string? before, string? after)
+    public async Task After_key_rotation_the_newest_state_is_restored_with_only_the_new_key(string? before, string? after)
     {
         long first = await SaveAsync(before, null, "before");
         await SaveAsync(after, before, "after");

@@ -25,7 +25,7 @@ public sealed class FoundingRestoreTests
     }
 
     [Fact]
-    public async Task The_Restore_setting_is_ignored_at_a_restart_and_by_a_member_that_lost_its_disk()
+    public async Task The_Restore_setting_is_ignored_on_restart_and_by_a_wiped_member()
     {
         await using Site site = new();
         await FillAsync(site, 1);

@@ -301,7 +301,7 @@ public sealed class SavingTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_new_leader_continues_the_chain_in_a_shared_folder_and_starts_a_new_one_in_its_own_folder(bool isShared)
+    public async Task A_new_leader_continues_the_backup_chain_only_in_a_shared_folder(bool isShared)
     {
         await using Site site = new();
         Func<int, BackupOptions?, RestoreOptions?, KeyValueStoreOptions> options = site.Cluster();

@@ -21,7 +21,7 @@ public sealed class ReadModifyWriteTests
     }
 
     [Fact]
-    public async Task An_optimistic_transaction_whose_key_expires_before_the_commit_runs_again_and_sets_a_new_expiry()
+    public async Task An_optimistic_transaction_retries_with_a_new_expiry_if_its_key_expires_before_commit()
     {
         await using OneMember member = await OneMember.OpenAsync();
         long lease = (await member.Store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;

@@ -104,7 +104,7 @@ public sealed class TimeToLiveTests
     }
 
     [Fact]
-    public async Task A_write_whose_lease_is_gone_gets_a_new_one_even_if_the_lease_cannot_be_checked()
+    public async Task A_write_replaces_its_revoked_lease_even_if_keep_alives_time_out()
     {
         await using KeyValueStore store = await OpenAsync();
         RaftKvException timeout = new("No leader responded.", WriteOutcome.NotApplied) { Error = RaftKvError.Timeout };

@@ -166,7 +166,7 @@ public sealed partial class ObjectUpgradeTests
     }
 
     [Fact]
-    public void A_command_that_only_the_new_build_can_apply_has_one_outcome_and_stops_no_old_replica()
+    public void A_command_that_needs_the_new_build_has_one_outcome_and_stops_no_replica()
     {
         (ReplicatedObject<Bank1> old, ReplicatedObject<Bank2> canary) = (Open<Bank1, Bank1Json>(0), Open<Bank2, Bank2Json>(1));
         List<string> acknowledged = [];

@@ -73,7 +73,7 @@ public sealed class FoundingTests
     }
 
     [Fact]
-    public async Task Replicas_do_not_bootstrap_while_a_known_address_is_unreachable_and_join_a_cluster_that_appears_there()
+    public async Task Replicas_wait_for_an_unreachable_known_address_and_join_the_cluster_that_appears_there()
     {
         await using Replicas replicas = new() { Voters = 1, Stale = [9] };
         await replicas.StartAsync("old", 9);

@@ -87,7 +87,7 @@ public sealed class WatchCostTests
     }
 
     [Fact]
-    public async Task A_revision_over_the_memory_budget_ends_only_the_watches_that_match_too_much_of_it()
+    public async Task An_oversized_revision_ends_only_the_watches_whose_events_exceed_the_memory_budget()
     {
         await using KeyValueStore store = await OpenAsync(budgetBytes: 64 << 20);
         for (int i = 0; i < 20; i++)
