@@ -20,7 +20,7 @@ public sealed class BackupEncryptionTests : IDisposable
 
     [Fact]
     [Long]
-    public async Task A_server_saves_encrypted_backups_and_the_tool_reads_them_and_its_snapshots_only_with_the_key()
+    public async Task The_tool_reads_encrypted_server_backups_and_snapshots_only_with_the_key()
     {
         (Seat seat, string backups, string snapshot) = (new(_folder.Path, "lost"), PathOf("backups"), PathOf("a.db"));
         await using (await ServerRun.Here([.. seat.Flags(), $"--backup-folder={backups}", "--backup-interval=100ms", _withKey]).ServesAsync())
@@ -49,7 +49,7 @@ public sealed class BackupEncryptionTests : IDisposable
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(true, true)]
-    public async Task A_download_from_an_application_is_encrypted_once_if_the_member_or_the_tool_has_the_key(bool hasMemberKey, bool hasToolKey)
+    public async Task A_downloaded_backup_is_encrypted_once_whether_the_member_or_tool_has_the_key(bool hasMemberKey, bool hasToolKey)
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { BackupEncryptionKey = hasMemberKey ? Key : null }.StartAsync(1);
         await cluster.Stores[0].PutAsync("key", "value", null, TestContext.Current.CancellationToken);

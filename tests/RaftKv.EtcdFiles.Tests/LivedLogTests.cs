@@ -47,7 +47,7 @@ public sealed class LivedLogTests : IDisposable
         Assert.Contains("is damaged", Assert.Throws<EtcdFileException>(() => Read(records)).Message, StringComparison.Ordinal);
 
     [Fact]
-    public void An_unapplied_second_learner_is_dropped_up_to_etcd_3_5_and_is_an_error_from_3_6()
+    public void An_unapplied_second_learner_is_dropped_before_etcd_3_6_and_otherwise_rejected()
     {
         static EtcdLogEntry Add(ulong id, ulong kind) => new(1, id, true, new ProtoWriter().Number(2, kind).Number(3, id)
             .Bytes(4, Encoding.UTF8.GetBytes($$"""{"id":{{id}},"peerURLs":["http://{{id}}:1"]}""")).ToArray());
@@ -61,7 +61,7 @@ public sealed class LivedLogTests : IDisposable
     }
 
     [Fact]
-    public void An_etcd_3_7_directory_is_rejected_if_the_database_of_its_newest_snapshot_is_missing()
+    public void An_etcd_3_7_directory_without_its_newest_snapshot_database_is_rejected()
     {
         LaterEtcd.ConvertDirectory(_directory, "3.7.0");
         Read("1/1 s2/9 c9");

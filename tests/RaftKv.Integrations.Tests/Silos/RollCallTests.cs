@@ -14,7 +14,7 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
     private static readonly TimeSpan Brief = TimeSpan.FromMilliseconds(20);
 
     [Fact]
-    public async Task A_running_silo_answers_a_joining_silo_and_a_client_without_waiting_for_its_periodic_heartbeat()
+    public async Task A_running_silo_answers_joining_silos_and_clients_before_its_next_periodic_heartbeat()
     {
         await JoinAsync(1, Never);
         await JoinAsync(2, Never);
@@ -39,7 +39,7 @@ public abstract class RollCallTests(bool isRemote) : ProviderTests(isRemote)
     [Theory]
     [InlineData(StoreRecovery.RevisionBump)]
     [InlineData(0)]
-    public async Task A_copy_offers_no_gateway_of_the_original_and_its_first_silo_declares_the_original_silos_dead(long revisionBump)
+    public async Task A_copied_store_lists_no_original_gateways_and_declares_the_original_silos_dead(long revisionBump)
     {
         await InsertAsync(1);
         await InsertAsync(2);

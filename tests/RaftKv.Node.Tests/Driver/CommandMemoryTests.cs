@@ -14,7 +14,7 @@ public sealed class CommandMemoryTests
     private int _proposed;
 
     [Fact]
-    public void A_buffer_is_reused_once_the_disk_the_state_machine_and_the_core_are_done_with_it()
+    public void A_buffer_is_reused_once_the_disk_state_machine_and_core_release_it()
     {
         for (int round = 0; round < 100; round++)
         {
@@ -45,7 +45,7 @@ public sealed class CommandMemoryTests
     }
 
     [Fact]
-    public void A_buffer_that_waits_to_be_applied_is_not_reused_after_the_core_drops_its_entry()
+    public void A_buffer_is_not_reused_until_its_entry_is_applied()
     {
         for (int round = 0; round < 10 * Stretch / 100; round++)
         {

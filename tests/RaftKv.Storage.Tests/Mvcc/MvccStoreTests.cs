@@ -19,7 +19,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_command_that_changes_nothing_takes_no_revision()
+    public void A_command_that_changes_nothing_creates_no_revision()
     {
         using MvccStore store = Open();
         using MvccWriteTransaction batch = store.BeginWrite();
@@ -134,7 +134,7 @@ public class MvccStoreTests
     }
 
     [Fact]
-    public void A_key_at_the_size_limit_is_accepted_and_a_longer_key_is_rejected_without_changes()
+    public void Keys_are_accepted_up_to_the_size_limit_and_rejected_beyond_it()
     {
         using MvccStore store = Open();
         var longest = new byte[MvccStore.KeyBytesMax];
