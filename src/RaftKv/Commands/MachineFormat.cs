@@ -26,8 +26,11 @@ internal static class MachineFormat
     /// <summary>The cluster's clock (<see cref="ClockRecord"/>), and deadlines of leases on that clock.</summary>
     public const int Sixth = 6;
 
+    /// <summary>Enables format 5 of the store's file, which packs and compresses values.</summary>
+    public const int Seventh = 7;
+
     /// <summary>The newest format that this build supports.</summary>
-    public const int Newest = Sixth;
+    public const int Newest = Seventh;
 
     /// <summary>
     /// The format of the store's file while a machine format is active. Every build that supports the machine format can read it, so a snapshot can
