@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace RaftKv.Load;
+namespace RaftKv.Load.Driving;
 
 /// <summary>Generates values that compress like an application's documents: JSON orders with IDs, times, names and order lines.</summary>
 internal static class JsonOrders
