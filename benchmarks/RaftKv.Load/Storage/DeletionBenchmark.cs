@@ -50,7 +50,7 @@ internal sealed class DeletionBenchmark(string root, int keys, List<Figure> repo
         {
             using (MvccWriteTransaction batch = store.BeginWrite())
             {
-                batch.RaiseFormat(MvccStore.FormatMax);
+                batch.RaiseFormat(MvccStore.NewestFormat);
                 foreach (int number in numbers.AsSpan(at, Math.Min(KeysPerLoad, keys - at)))
                 {
                     _workload.Key(number, key);

@@ -104,7 +104,7 @@ internal sealed class OverwritingBenchmark(string root, int keys, int puts, List
     {
         Span<byte> key = stackalloc byte[Workload.KeyBytes];
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         foreach (int number in numbers)
         {
             _workload.Key(number, key);

@@ -104,7 +104,14 @@ public sealed class MvccCursor
     private Span<byte> ReadRun(scoped in VersionRecord record)
     {
         int length = checked((int)record.ValueLength);
-        record.CopyValue(_versions.Reader.File, Scratch.Reserve(ref _copied, length));
-        return _copied.AsSpan(0, length);
+        try
+        {
+            record.CopyValue(_versions.Reader, _versions.Trees, Scratch.Reserve(ref _copied, length));
+            return _copied.AsSpan(0, length);
+        }
+        finally
+        {
+            _versions.Reader.Unpin();
+        }
     }
 }

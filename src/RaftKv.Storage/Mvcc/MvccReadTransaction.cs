@@ -62,7 +62,7 @@ public sealed class MvccReadTransaction : IDisposable
                 return false;
             length = checked((int)record.ValueLength);
             if (length <= destination.Length)
-                record.CopyValue(versions.Reader.File, destination);
+                record.CopyValue(versions.Reader, versions.Trees, destination);
             return true;
         }
         finally
@@ -220,7 +220,7 @@ public sealed class MvccReadTransaction : IDisposable
         _reader.Pin();
         try
         {
-            RevisionHash hashing = new(versions, memoryBytesMax) { Transient = new(_store.File) { Rules = transient } };
+            RevisionHash hashing = new(versions, memoryBytesMax) { Transient = new() { Rules = transient } };
             return hashing.TryCompute(revision, out hash);
         }
         finally
@@ -274,7 +274,7 @@ public sealed class MvccReadTransaction : IDisposable
                 int length = checked(key.Length + (int)version.ValueLength);
                 Span<byte> copy = Scratch.Reserve(ref scratch, length).AsSpan(0, length);
                 key.CopyTo(copy);
-                version.CopyValue(versions.Reader.File, copy[key.Length..]);
+                version.CopyValue(versions.Reader, versions.Trees, copy[key.Length..]);
                 // Unpin during the callback, which may wait for a disk or a client. A long pin would make the writer wait for memory.
                 _reader.Unpin();
                 visit(new StoredVersion

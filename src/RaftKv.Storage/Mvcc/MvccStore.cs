@@ -16,7 +16,7 @@ public sealed class MvccStore : IDisposable
     /// <summary>Longest value in bytes: 1 GiB.</summary>
     public const long ValueBytesMax = 1L << 30;
 
-    /// <summary>The newest format version of the file that this release knows; see <see cref="MvccWriteTransaction.RaiseFormat"/>.</summary>
+    /// <summary>The newest format version of the file in releases up to 0.3. Use <see cref="NewestFormat"/> to get later formats too.</summary>
     public const int FormatMax = StoreFormat.Waiting;
 
     /// <summary>Name of the file in its directory.</summary>
@@ -39,6 +39,9 @@ public sealed class MvccStore : IDisposable
         _housekeeper = new Housekeeper(this, store, shrinksAtRest: options.WritesAhead);
         Resting = new IdleShrinker(this, options.RestMilliseconds);
     }
+
+    /// <summary>The newest format version of the file that this release knows; see <see cref="MvccWriteTransaction.RaiseFormat"/>.</summary>
+    public static int NewestFormat => StoreFormat.Packed;
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
     public long Revision => _store.Current.Marks[MvccMetaField.Revision] + 1;
@@ -133,7 +136,7 @@ public sealed class MvccStore : IDisposable
             bool isRun = false;
             bool exists = BufferedVersion.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
                 || TreeReader.TryGet(reader, state.Trees[MvccTree.Keys].Root, key, out value, out isRun);
-            found = exists ? KeyValueEntry.Copy(_store.File, key, VersionRecord.Parse(value, isRun)) : default;
+            found = exists ? KeyValueEntry.Copy(reader, state.Trees, key, VersionRecord.Parse(value, isRun)) : default;
             return exists;
         }
         finally
@@ -169,21 +172,22 @@ public sealed class MvccStore : IDisposable
     public bool TidyDue => _housekeeper.IsDue;
 
     /// <summary>
-    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes compacted versions, and then
-    /// releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer while it runs.
+    /// Does one step of deferred maintenance, in its own batches: merges buffered versions into their leaves, removes compacted versions, converts
+    /// values of an earlier format, and releases space. Call it between batches while <see cref="TidyDue"/> is true. It blocks the writer.
     /// </summary>
     /// <param name="stepsMax">The maximum number of versions or pages to process. The default of 64 takes well under a millisecond.</param>
     /// <returns>Whether more work can be done now. If not, <see cref="CheckpointDue"/> reports whether a checkpoint would free more space.</returns>
-    /// <exception cref="StorageFullException">The disk has no space to merge the buffered versions. They stay buffered.</exception>
+    /// <exception cref="StorageFullException">The disk has no space for this step. The step had no effect, and a later call repeats it.</exception>
     public bool Tidy(int stepsMax = 64)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(stepsMax);
-        if (CompactionPending)
+        if (_housekeeper.SweepDue)
             CompactStep(stepsMax);
         else if (_housekeeper.ShrinkDue)
             ShrinkStep(stepsMax);
-        // Do this last, because it fails on a full disk, and the other steps free space.
+        // Do these last, because they fail on a full disk, and the other steps free space.
         SettleStep(stepsMax);
+        ConvertStep(stepsMax);
         if (_options.WritesAhead)
             Resting.Watch();
         return TidyDue;
@@ -211,6 +215,9 @@ public sealed class MvccStore : IDisposable
 
     /// <summary>Merges waiting versions into their leaves in a separate batch. Returns true if it ran a batch.</summary>
     internal bool SettleStep(int versionsMax = 64) => _housekeeper.Settle(versionsMax);
+
+    /// <summary>Converts values of an earlier format in a separate batch. Returns true if more may remain.</summary>
+    internal bool ConvertStep(int pagesMax = 64) => _housekeeper.Convert(pagesMax);
 
     /// <summary>Moves pages from the end of the file into gaps, in a separate batch. Returns true if the round is unfinished.</summary>
     internal bool ShrinkStep(int pagesMax = 256) => _housekeeper.Shrink(pagesMax);

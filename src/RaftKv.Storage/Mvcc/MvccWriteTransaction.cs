@@ -277,22 +277,23 @@ public sealed class MvccWriteTransaction : IDisposable
     /// not know the format reject the file. If the store already has the format, the call does nothing.
     /// </summary>
     /// <remarks>
-    /// A new store has format 2, which every release can read. In format <see cref="MvccStore.FormatMax"/>, an overwrite writes a third of the bytes
-    /// or less. Existing data is converted gradually, by writes and compaction. If you send stores to other machines
-    /// (<see cref="MvccStore.BeginBackup"/>), raise the format only after all of them can read it.
+    /// A new store has format 2, which every release can read. In format 4, an overwrite writes a third of the bytes or less. In format 5, large
+    /// values are compressed and share pages. Writes and <see cref="MvccStore.Tidy"/> convert existing data gradually. If you send stores to other
+    /// machines (<see cref="MvccStore.BeginBackup"/>), raise the format only after all of them can read it.
     /// </remarks>
-    /// <param name="format">The format version: 2 to <see cref="MvccStore.FormatMax"/>.</param>
+    /// <param name="format">The format version: 2 to <see cref="MvccStore.NewestFormat"/>.</param>
     /// <exception cref="ArgumentOutOfRangeException">This release does not know the format; nothing was changed.</exception>
     public void RaiseFormat(int format)
     {
         ThrowIfEnded();
         ArgumentOutOfRangeException.ThrowIfLessThan(format, StoreFormat.Plain);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, MvccStore.FormatMax);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(format, MvccStore.NewestFormat);
         if (format <= _versions.Format)
             return;
         ApplyPuts();
         long[] marks = _transaction.Marks;
         marks[MetaPage.VersionMark] = format;
+        marks[MetaPage.UnpackedMark] = format == StoreFormat.Packed && _transaction.RunPages > 0 ? 1 : 0;
         // The sweep marks have a different meaning in the new format, so restart the sweep.
         marks[MvccMetaField.SweepTop] = marks[MvccMetaField.SweptRevision];
         marks[MvccMetaField.SweepSeen] = marks[MvccMetaField.SweepSeenOrder] = 0;

@@ -53,7 +53,7 @@ internal static class StoreFile
         Transaction = 0,
         PageCount = (uint)((PageFile.MetaAreaBytes + pageSizeBytes - 1) / pageSizeBytes),
         FreeList = PagePointer.None,
-        Trees = new TreeRoot[MetaPage.TreeCount],
+        Trees = new TreeRoot[MetaPage.RootCount],
         Marks = new long[MetaPage.MarkCount],
     };
 }

@@ -12,6 +12,9 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
 
     private readonly byte[] _buffer = GC.AllocateArray<byte>(store.PageSizeBytes, pinned: true);
     private readonly byte[] _run = new byte[1 << 16];
+    private readonly FragmentLedger _ledger = new();
+    private PagePointer? _fragments;     // the root of the fragment tree, if that tree is intact
+    private byte[] _value = [];
     private long _runs;
 
     public List<string> Defects { get; } = [];
@@ -22,7 +25,19 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
     /// <summary>Pages found so far.</summary>
     public PageBitmap Reached { get; } = NewBitmap(pageCount);
 
-    public void Check(int tree, TreeRoot root)
+    /// <summary>Checks all trees of one state, and their values.</summary>
+    public void Check(TreeRoot[] trees)
+    {
+        Check(MetaPage.FragmentTree, trees[MetaPage.FragmentTree]);
+        // A damaged page of fragments is reported once, and not again for each value in it.
+        _fragments = Defects.Count == 0 ? trees[MetaPage.FragmentTree].Root : null;
+        for (int tree = 0; tree < MetaPage.TreeCount; tree++)
+            Check(tree, trees[tree]);
+        if (!_ledger.IsBalanced && Defects.Count == 0)
+            Report($"the {_ledger.StoredBytes} bytes of fragments are not the {_ledger.ReferencedBytes} bytes that values refer to");
+    }
+
+    private void Check(int tree, TreeRoot root)
     {
         long count = 0;
         if (!root.Root.IsNone)
@@ -71,7 +86,9 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
                 return 0;
             }
             CheckOrder(page, pointer.Page, low, high);
-            return page.IsLeaf ? CheckLeaf(page) : CheckBranch(tree, page, low, high);
+            if (!page.IsLeaf)
+                return CheckBranch(tree, page, low, high);
+            return tree == MetaPage.FragmentTree ? CheckFragments(page, high) : CheckLeaf(page);
         }
     }
 
@@ -81,9 +98,56 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         {
             CheckKeyRun(page, i);
             if ((page.ValueInfo(i) & NodePage.RunFlag) != 0)
-                CheckRun("a value", page.Number, RunReference.FromEnd(page.Value(i)));
+                CheckValue(page.Number, page.Reference(i));
         }
         return page.Count;
+    }
+
+    private long CheckFragments(NodePage page, byte[]? high)
+    {
+        Span<byte> end = stackalloc byte[Fragments.KeyBytes];
+        for (int i = 0; i < page.Count; i++)
+        {
+            if (page.KeyLength(i) != Fragments.KeyBytes || page.HasRun(i))
+            {
+                Report($"page {page.Number} has an entry at slot {i} that is not a fragment");
+                continue;
+            }
+            long position = Fragments.PositionOf(page, i, store.File);
+            _ledger.AddFragment(position, page.Value(i).Length);
+            Fragments.WriteKey(end, position + page.Value(i).Length);
+        }
+        if (high is not null && end.SequenceCompareTo(high) > 0)
+            Report($"the last fragment of page {page.Number} extends into the range of the next page");
+        return page.Count;
+    }
+
+    private void CheckValue(uint owner, ValueReference value)
+    {
+        int before = Defects.Count;
+        if (value.IsFragments)
+        {
+            _runs++;
+            _ledger.AddReference(value.Place, value.StoredLength);
+        }
+        else
+        {
+            CheckRun("a value", owner, value.Run);
+        }
+        if (!value.IsCompressed || Defects.Count > before || (value.IsFragments && _fragments is null))
+            return;
+        try
+        {
+            TreeValue.Read(reader, _fragments.GetValueOrDefault(), value, Scratch.Reserve(ref _value, value.Length));
+        }
+        catch (StorageException exception) when (IsUnreadable(exception))
+        {
+            Report(exception.Message);
+        }
+        finally
+        {
+            reader.Unpin();
+        }
     }
 
     private long CheckBranch(int tree, NodePage page, byte[]? low, byte[]? high)

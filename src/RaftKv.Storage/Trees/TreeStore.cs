@@ -3,7 +3,7 @@ using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Eight copy-on-write B+trees in one file. One writer, any number of snapshot readers and a checkpoint can run concurrently.</summary>
+/// <summary>Copy-on-write B+trees in one file. One writer, any number of snapshot readers and a checkpoint can run concurrently.</summary>
 internal sealed class TreeStore : IDisposable
 {
     private readonly WriterGate _writing = new();
@@ -189,9 +189,11 @@ internal sealed class TreeStore : IDisposable
 
     /// <summary>Makes the transaction visible to new readers. It becomes durable with the next checkpoint.</summary>
     /// <exception cref="InvalidOperationException">One of its changes failed. Nothing was committed; roll it back.</exception>
+    /// <exception cref="StorageException">The fragments of freed values could not be removed. Nothing was committed; roll it back.</exception>
     public void Commit(TreeTransaction transaction)
     {
         transaction.ThrowIfHalfDone();
+        Writer.Values.RemoveFreed(transaction);
         if (Pages.CheckpointingTransaction != 0)
         {
             Pages.WriterReader.Pin();

@@ -40,6 +40,7 @@ internal static class MachineFormat
     {
         First => 2,
         Second => 3,
-        _ => 4,
+        < Seventh => 4,
+        _ => 5,
     };
 }

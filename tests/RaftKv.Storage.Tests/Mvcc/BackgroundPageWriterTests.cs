@@ -135,7 +135,7 @@ public class BackgroundPageWriterTests
     private static void Put(MvccStore store, int number)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         foreach (int key in KeysOf(number))
             batch.Put(Key(key), Value(key, number));
         if (number > 10)

@@ -69,7 +69,7 @@ public class BufferedVersionsTests
     private static void Put(MvccStore store, byte value)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         for (int key = 0; key < 400; key++)
             batch.Put([(byte)(key >> 8), (byte)key], [value, (byte)key]);
         batch.Commit(store.Applied);

@@ -30,7 +30,7 @@ public class ChangeCompactorTests
         for (int i = 0; i < 400; i++)
         {
             if (i == raisesFormatAt)
-                Commit(store, batch => batch.RaiseFormat(MvccStore.FormatMax));
+                Commit(store, batch => batch.RaiseFormat(MvccStore.NewestFormat));
             byte[] key = [(byte)random.Next(8)];
             // Two percent of the values are too large to carry with their key, so they go to the history tree when they are replaced.
             var value = new byte[random.Chance(0.02) ? 195 : random.Next(100)];
@@ -130,7 +130,7 @@ public class ChangeCompactorTests
         for (int i = 0; i < 3000; i++)
         {
             if (i == raisesFormatAt)
-                Commit(store, batch => batch.RaiseFormat(MvccStore.FormatMax));
+                Commit(store, batch => batch.RaiseFormat(MvccStore.NewestFormat));
             Commit(store, batch => batch.Put(Key, BitConverter.GetBytes(i)));
         }
         using MvccReadTransaction view = store.BeginRead();
@@ -154,7 +154,7 @@ public class ChangeCompactorTests
         Assert.Equal((2, 2), (store.Format, VersionOf(disk)));
         using (MvccWriteTransaction dropped = store.BeginWrite())
             dropped.RaiseFormat(3);
-        Commit(store, batch => Assert.Throws<ArgumentOutOfRangeException>(() => batch.RaiseFormat(MvccStore.FormatMax + 1)));
+        Commit(store, batch => Assert.Throws<ArgumentOutOfRangeException>(() => batch.RaiseFormat(MvccStore.NewestFormat + 1)));
         Assert.Equal(2, store.Format);
         Commit(store, batch => batch.RaiseFormat(3));
         Commit(store, batch => batch.RaiseFormat(2));
@@ -174,7 +174,7 @@ public class ChangeCompactorTests
     {
         MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, Options);
         if (raised)
-            Commit(store, batch => batch.RaiseFormat(MvccStore.FormatMax));
+            Commit(store, batch => batch.RaiseFormat(MvccStore.NewestFormat));
         return store;
     }
 

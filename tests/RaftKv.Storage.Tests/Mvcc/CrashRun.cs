@@ -65,6 +65,7 @@ internal sealed class CrashRun
         Record(store);
         store.CompactStep(10);
         store.SettleStep(5);
+        store.ConvertStep(5);
         if (step % 4 == 0)
             store.ShrinkStep(5);
         if (_random.Chance(0.3))

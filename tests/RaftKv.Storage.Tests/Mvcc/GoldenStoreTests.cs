@@ -11,13 +11,14 @@ namespace RaftKv.Storage.Tests.Mvcc;
 public class GoldenStoreTests
 {
     private const int Keys = 60;
-    private const int PresentVersion = 4;
+    private const int PresentVersion = 5;
 
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
+    [InlineData(5)]
     public void A_store_of_each_format_opens_with_its_data_and_accepts_writes(int version)
     {
         string golden = Path.Combine(Path.GetDirectoryName(ThisFile())!, $"GoldenStore{version}.txt");
@@ -35,7 +36,7 @@ public class GoldenStoreTests
         for (int i = 1; i < Keys; i++)
         {
             KeyValue found = view.Get(Key(i, version))!;
-            Assert.Equal(Value(i, 1), found.Value.ToArray());
+            Assert.Equal(Value(i, 1, version), found.Value.ToArray());
             Assert.Equal(2, found.Version);
             Assert.Equal(i % 2, found.Lease);
         }
@@ -44,6 +45,25 @@ public class GoldenStoreTests
         Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
         Assert.Equal(HashOf(Make(version)), hash);
         GoOn(store);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    [InlineData(4)]
+    public void A_store_of_each_earlier_format_is_converted_without_changing_its_data(int version)
+    {
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        disk.WriteFile("store.db", Unpack(File.ReadAllText(Path.Combine(Path.GetDirectoryName(ThisFile())!, $"GoldenStore{version}.txt"))));
+        using (MvccStore store = MvccStore.Open(disk.Root, new MvccOptions()))
+        {
+            PackedStores.Write(store, batch => batch.RaiseFormat(PresentVersion));
+            PackedStores.Tidy(store);
+            Assert.NotEqual(0, PackedStores.FragmentCount(store));
+            Assert.Empty(store.Check().Defects);
+        }
+        Assert.Equal(HashOf(Make(version)), HashOf(disk.ReadFile("store.db")));
     }
 
     private static void GoOn(MvccStore store)
@@ -75,7 +95,7 @@ public class GoldenStoreTests
             for (int i = 0; i < Keys; i++)
             {
                 batch.BeginCommand();
-                batch.Put(Key(i, version), Value(i, round), i % 2 * round);
+                batch.Put(Key(i, version), Value(i, round, version), i % 2 * round);
             }
             batch.BeginCommand();
             if (round == 1)
@@ -110,6 +130,16 @@ public class GoldenStoreTests
     {
         var value = new byte[i == 30 ? 2500 : 10 + i];
         value.AsSpan().Fill((byte)(i + round));
+        return value;
+    }
+
+    // Version 5 has three more forms of a large value: fragments, compressed fragments, and a compressed run.
+    private static byte[] Value(int i, int round, int version)
+    {
+        if (version < 5 || i is not (31 or 32))
+            return Value(i, round);
+        var value = new byte[i == 31 ? 1300 : 4000];
+        new SplittableRandom((ulong)round).NextBytes(value.AsSpan(0, i == 31 ? value.Length : 990));
         return value;
     }
 

@@ -95,7 +95,7 @@ public class KeyEraserTests(ITestOutputHelper output)
     {
         MvccStore store = MvccStore.Open(new SimulatedDisk(random).Root, new MvccOptions { PageSizeBytes = pageSizeBytes, CacheBytes = 2 << 20 });
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         batch.Commit(default);
         return store;
     }

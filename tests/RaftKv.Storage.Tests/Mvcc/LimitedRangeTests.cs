@@ -78,7 +78,7 @@ public class LimitedRangeTests
     private static void Put(MvccStore store, IEnumerable<int> keys)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         foreach (int key in keys)
         {
             batch.BeginCommand();

@@ -83,7 +83,7 @@ public class LoadTests
     private static void Load(MvccReadTransaction view, MvccStore copy)
     {
         using MvccWriteTransaction batch = copy.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         view.ReadVersions((in StoredVersion version) => batch.Load(version));
         if (view.Revision > batch.Revision)
             batch.SkipRevisions(view.Revision - batch.Revision);

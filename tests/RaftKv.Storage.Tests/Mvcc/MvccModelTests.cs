@@ -53,6 +53,8 @@ public class MvccModelTests
                 store.SettleStep(1 + random.Next(20));
             if (random.Chance(0.3))
                 store.CompactStep(1 + random.Next(20));
+            if (random.Chance(0.3))
+                store.ConvertStep(1 + random.Next(10));
             if (random.Chance(0.1))
                 store.ShrinkStep(1 + random.Next(10));
             if (random.Chance(0.03))

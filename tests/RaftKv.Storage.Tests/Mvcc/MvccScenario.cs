@@ -51,7 +51,7 @@ internal sealed class MvccScenario(SplittableRandom random, int keySpace, int va
         VersionModel before = Model.Copy();
         using MvccWriteTransaction batch = store.BeginWrite();
         if (_batches++ >= RaisesFormatAt)
-            batch.RaiseFormat(MvccStore.FormatMax);
+            batch.RaiseFormat(MvccStore.NewestFormat);
         for (int commands = 1 + random.Next(6); commands > 0; commands--)
             Command(batch);
         if (random.Chance(0.1))
@@ -104,7 +104,8 @@ internal sealed class MvccScenario(SplittableRandom random, int keySpace, int va
             }
             byte[] key = Key();
             var value = new byte[random.Chance(0.05) ? random.Next(valueBytesMax * 20) : random.Next(valueBytesMax)];
-            random.NextBytes(value);
+            // A value whose second half stays zero is compressed in format 5.
+            random.NextBytes(value.AsSpan(0, value.Length % 3 == 0 ? value.Length / 2 : value.Length));
             long lease = random.Chance(0.2) ? random.Next(5) - 2 : 0;
             Model.Put(key, value, lease, ref order);
             Assert.Equal(Model.Revision, batch.Put(key, value, lease));

@@ -226,7 +226,7 @@ public class MvccShrinkTests
     private static void PutLarge(MvccStore store, int keys, int valueBytes = 20_000)
     {
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         for (int key = 0; key < keys; key++)
             batch.Put([(byte)(key >> 8), (byte)key], new byte[valueBytes]);
         batch.Compact(batch.Revision);
@@ -240,7 +240,7 @@ public class MvccShrinkTests
         {
             using (MvccWriteTransaction batch = store.BeginWrite())
             {
-                batch.RaiseFormat(MvccStore.FormatMax);
+                batch.RaiseFormat(MvccStore.NewestFormat);
                 for (int key = 0; key < 5000; key++)
                     batch.Put([(byte)(key >> 8), (byte)key, 1], [.. Enumerable.Repeat((byte)round, 100)]);
                 batch.Compact(batch.Revision);

@@ -86,7 +86,7 @@ public class OldReaderTests
         var value = new byte[256];
         BinaryPrimitives.WriteInt32LittleEndian(value, number);
         using MvccWriteTransaction batch = store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         foreach (int key in keys)
         {
             batch.BeginCommand();

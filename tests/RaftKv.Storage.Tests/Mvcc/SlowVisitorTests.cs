@@ -41,7 +41,7 @@ public sealed class SlowVisitorTests
         byte[] value = [.. Enumerable.Repeat(filling, 500)];
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
-            batch.RaiseFormat(MvccStore.FormatMax);
+            batch.RaiseFormat(MvccStore.NewestFormat);
             batch.BeginCommand();
             for (int key = 0; key < Keys; key++)
                 batch.Put(BitConverter.GetBytes(key), value);

@@ -43,7 +43,7 @@ public unsafe class PageDecoderTests
         var meta = new MetaPage
         {
             PageSizeBytes = PageBytes, Sequence = 4, Transaction = 9, PageCount = 100, FreeList = new PagePointer(7, 8),
-            Trees = new TreeRoot[MetaPage.TreeCount], Marks = new long[MetaPage.MarkCount],
+            Trees = new TreeRoot[MetaPage.RootCount], Marks = new long[MetaPage.MarkCount],
         };
         var bytes = new byte[MetaPage.Bytes];
         meta.Write(bytes);
@@ -63,7 +63,7 @@ public unsafe class PageDecoderTests
         new MetaPage
         {
             PageSizeBytes = PageBytes, Sequence = 1, Transaction = 0, PageCount = 8, FreeList = PagePointer.None,
-            Trees = new TreeRoot[MetaPage.TreeCount], Marks = new long[MetaPage.MarkCount],
+            Trees = new TreeRoot[MetaPage.RootCount], Marks = new long[MetaPage.MarkCount],
         }.Write(bytes);
         bytes[8] = MetaPage.VersionMax + 1;
         BitConverter.TryWriteBytes(bytes.AsSpan(MetaPage.Bytes - 4), PageChecksum.Of(bytes.AsSpan(0, MetaPage.Bytes - 4)));

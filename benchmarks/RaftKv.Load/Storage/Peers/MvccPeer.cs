@@ -25,7 +25,7 @@ internal sealed class MvccPeer(string directory, long cacheBytes = LoggedPeer.Ca
     protected override Batch BeginWrite()
     {
         MvccWriteTransaction batch = Store.BeginWrite();
-        batch.RaiseFormat(MvccStore.FormatMax);
+        batch.RaiseFormat(MvccStore.NewestFormat);
         return new Batch(batch, (key, value) => Put(batch, key, value), index => batch.Commit(new StorePosition(1, index)));
     }
 

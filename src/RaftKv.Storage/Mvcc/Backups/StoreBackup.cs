@@ -77,8 +77,7 @@ public sealed class StoreBackup : IDisposable
                     progress?.Invoke();
             },
         };
-        for (int tree = 0; tree < _meta.Trees.Length; tree++)
-            checker.Check(tree, _meta.Trees[tree]);
+        checker.Check(_meta.Trees);
         try
         {
             FreeListCodec.Read(_store.File, _meta, []);

@@ -22,8 +22,7 @@ internal sealed class StoreCheck(TreeStore store, Action<StoreProgress>? progres
                 if (reached % PagesPerReport == 0)
                     progress?.Invoke(new StoreProgress(reached, used));
             };
-            for (int tree = 0; tree < state.Trees.Length; tree++)
-                checker.Check(tree, state.Trees[tree]);
+            checker.Check(state.Trees);
             foreach (uint page in listPages)
                 checker.Reach(page, "the free list");
             uint reached = checker.Reached.Count;

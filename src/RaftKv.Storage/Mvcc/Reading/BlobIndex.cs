@@ -50,7 +50,7 @@ internal static class BlobIndex
     {
         var record = new VersionRecord { Value = value, IsRun = isRun };
         var blob = new byte[record.ValueLength];
-        record.CopyValue(versions.Reader.File, blob);
+        record.CopyValue(versions.Reader, versions.Trees, blob);
         return blob;
     }
 }

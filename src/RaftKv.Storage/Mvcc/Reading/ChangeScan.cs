@@ -102,7 +102,7 @@ internal sealed class ChangeScan(VersionReader versions, KeyInterval? wanted = n
         _revisions.CopyKey(place);
         (long revision, int order) = HistoryKey.ReadSuffix(place);
         RevisionEntry entry = RevisionEntry.Of(_revisions);
-        ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader.File, ref _key);
+        ReadOnlySpan<byte> key = entry.CopyKey(versions, ref _key);
         Copied replaced = default;
         int before = None;
         if (Wants(key))

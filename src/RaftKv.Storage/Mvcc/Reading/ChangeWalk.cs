@@ -22,7 +22,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
         while (MoveNext())
         {
             RevisionEntry change = RevisionEntry.Of(_changes);
-            if (!visit(_place.Revision, change.Kind, change.CopyKey(versions.Reader.File, ref _key)))
+            if (!visit(_place.Revision, change.Kind, change.CopyKey(versions, ref _key)))
                 return;
         }
     }
@@ -47,7 +47,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
     private long Bytes(VersionFinder finder)
     {
         RevisionEntry change = RevisionEntry.Of(_changes);
-        ReadOnlySpan<byte> key = change.CopyKey(versions.Reader.File, ref _key);
+        ReadOnlySpan<byte> key = change.CopyKey(versions, ref _key);
         long cell = CellBytes + HistoryKey.SuffixBytes + key.Length;
         long bytes = (change.Kind == ChangeKind.Delete ? 2 * cell : cell) + change.ReplacedBytes.Length;
         if (change.IsCarrying)
@@ -59,7 +59,8 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
     private long RunBytes(in VersionRecord version)
     {
         int pageBytes = versions.Reader.File.PageSizeBytes;
-        return version.IsRun ? (long)RunReference.FromEnd(version.Value).PageCount(pageBytes) * pageBytes : 0;
+        ValueReference value = version.IsRun ? ValueReference.FromEnd(version.Value) : default;
+        return value.IsFragments ? value.StoredLength : (long)value.Run.PageCount(pageBytes) * pageBytes;
     }
 
     private bool MoveNext()

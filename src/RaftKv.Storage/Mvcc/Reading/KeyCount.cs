@@ -43,7 +43,7 @@ internal static class KeyCount
         {
             versions.Reader.Pin();
             RevisionEntry change = RevisionEntry.Of(changes);
-            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader.File, ref buffer);
+            ReadOnlySpan<byte> key = change.CopyKey(versions, ref buffer);
             if (!interval.Contains(key))
                 continue;
             if (change.Kind == ChangeKind.Delete)

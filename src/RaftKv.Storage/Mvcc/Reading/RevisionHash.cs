@@ -64,13 +64,15 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
         PutNumber(ref length, 3, record.ModRevision);
         PutNumber(ref length, 4, record.Version);
         int valueLength = checked((int)record.ValueLength);
-        if (valueLength > 0 && Transient?.Match(key, record) != true)
+        if (valueLength > 0)
         {
+            int start = length;
             Reserve(length + valueLength + 16);
             _etcdValue[length++] = 5 << 3 | 2;
             PutVarint(ref length, (ulong)valueLength);
-            record.CopyValue(versions.Reader.File, _etcdValue.AsSpan(length, valueLength));
-            length += valueLength;
+            Span<byte> value = _etcdValue.AsSpan(length, valueLength);
+            record.CopyValue(versions.Reader, versions.Trees, value);
+            length = Transient?.Match(key, value) == true ? start : length + valueLength;
         }
         PutNumber(ref length, 6, record.Lease);
     }

@@ -109,7 +109,7 @@ internal sealed class SliceHash : IDisposable
         }
         int length = checked((int)record.ValueLength);
         Scratch.Reserve(ref _value, length);
-        record.CopyValue(_versions.Reader.File, _value.AsSpan(0, length));
+        record.CopyValue(_versions.Reader, _versions.Trees, _value.AsSpan(0, length));
         AppendBytes(_value.AsSpan(0, length));
     }
 

@@ -1,9 +1,9 @@
-using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Matches versions against <see cref="TransientValues"/> rules. Not thread-safe.</summary>
-internal sealed class TransientRules(PageFile file)
+internal sealed class TransientRules
 {
     private byte[] _value = [];
 
@@ -20,21 +20,25 @@ internal sealed class TransientRules(PageFile file)
         return false;
     }
 
-    public bool Match(ReadOnlySpan<byte> key, in VersionRecord version)
+    /// <summary>Matches a version that is in the caller's own memory. Its value is read only if that decides the result.</summary>
+    public bool Match(TreeTransaction transaction, ReadOnlySpan<byte> key, in VersionRecord version)
+        => Concern(key) && (Match(key, []) || Match(key, Value(transaction, version)));
+
+    public bool Match(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         for (int i = 0; i < Rules.Count; i++)
         {
-            if (key.StartsWith(Rules[i].KeyPrefix.Span) && (Rules[i].ValuePrefix.IsEmpty || Value(version).StartsWith(Rules[i].ValuePrefix.Span)))
+            if (key.StartsWith(Rules[i].KeyPrefix.Span) && value.StartsWith(Rules[i].ValuePrefix.Span))
                 return true;
         }
         return false;
     }
 
     // Reads the whole value, because an overflow run has a single checksum.
-    private ReadOnlySpan<byte> Value(scoped in VersionRecord version)
+    private ReadOnlySpan<byte> Value(TreeTransaction transaction, scoped in VersionRecord version)
     {
         int length = checked((int)version.ValueLength);
-        version.CopyValue(file, Scratch.Reserve(ref _value, length));
+        version.CopyValue(transaction.Reader, transaction.Trees, Scratch.Reserve(ref _value, length));
         return _value.AsSpan(0, length);
     }
 }

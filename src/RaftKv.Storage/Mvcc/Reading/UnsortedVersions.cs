@@ -46,7 +46,7 @@ internal sealed class UnsortedVersions(VersionReader versions)
                 continue;
             changes.CopyKey(place);
             (long revision, int order) = HistoryKey.ReadSuffix(place);
-            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader.File, ref _key);
+            ReadOnlySpan<byte> key = change.CopyKey(versions, ref _key);
             if (change.HasReplaced && change.Replaced.ModRevision <= last
                 && (revision > keptAt || change.Replaced.ModRevision > versions.CompactedRevision))
                 visit(key, change.Replaced);

@@ -103,7 +103,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
                 long total = query.SkipsCount ? items.Count : KeyCount.At(this, interval, revision);
                 return new RangeResult(RevisionStatus.Ok, items, total, more: true) { IsCut = items.Count < limit };
             }
-            if (record.IsRun && !query.KeysOnly)
+            if (!query.KeysOnly && IsPlainRun(record))
                 runs ??= new RunReader(store.File);
             items.Add(Materialize(scan.Key, record, query.KeysOnly, ref buffer, runs));
         }
@@ -111,7 +111,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         return new RangeResult(RevisionStatus.Ok, items, count, more: false);
     }
 
-    /// <summary>Copies a version out of its page; key and value share one array.</summary>
+    /// <summary>Copies a version out of its page; key and value share one array. This may begin a new access of the reader.</summary>
     public KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly)
     {
         Memory<byte> none = default;
@@ -121,20 +121,23 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     // Copies a version. If a run reader is given, a large value is filled in only when that reader finishes.
     private KeyValue Materialize(ReadOnlySpan<byte> key, in VersionRecord record, bool keysOnly, ref Memory<byte> buffer, RunReader? runs)
     {
-        int length = key.Length + (keysOnly ? 0 : checked((int)record.ValueLength));
+        long valueLength = record.ValueLength;
+        int length = key.Length + (keysOnly ? 0 : (int)valueLength);
         Memory<byte> bytes = length <= buffer.Length ? buffer[..length] : new byte[length];
         if (length <= buffer.Length)
             buffer = buffer[length..];
         key.CopyTo(bytes.Span);
-        if (runs is not null && record.IsRun)
+        if (runs is not null && IsPlainRun(record))
             runs.Add(RunReference.FromEnd(record.Value), bytes[key.Length..]);
         else if (!keysOnly)
-            record.CopyValue(store.File, bytes.Span[key.Length..]);
+            record.CopyValue(reader, trees, bytes.Span[key.Length..]);
         return new KeyValue(bytes[..key.Length], bytes[key.Length..], record.CreateRevision, record.ModRevision, record.Version, record.Lease)
         {
-            ValueLength = record.ValueLength,
+            ValueLength = valueLength,
         };
     }
+
+    private static bool IsPlainRun(in VersionRecord record) => record.IsRun && ValueReference.FromEnd(record.Value).IsPlainRun;
 
     /// <summary>Moves a cursor to a key's history entry at a position, or to its last entry before that position.</summary>
     /// <param name="cursor">A cursor over the history.</param>

@@ -53,7 +53,7 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
                 return;
             RevisionEntry change = RevisionEntry.Of(changes);
             ChangeKind kind = change.Kind;
-            ReadOnlySpan<byte> key = change.CopyKey(versions.Reader.File, ref _key);
+            ReadOnlySpan<byte> key = change.CopyKey(versions, ref _key);
             if (kind == ChangeKind.Delete)
                 visit(key, new VersionRecord { ModRevision = revision, Order = order });
             else

@@ -63,12 +63,12 @@ internal readonly ref struct RevisionEntry
 
     public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsRun);
 
-    /// <summary>Copies the key into a buffer, which grows as needed.</summary>
-    public ReadOnlySpan<byte> CopyKey(PageFile file, ref byte[] buffer)
+    /// <summary>Copies the key into a buffer, which grows as needed. For the plain form, this may begin a new access of the reader.</summary>
+    public ReadOnlySpan<byte> CopyKey(VersionReader versions, ref byte[] buffer)
     {
         bool isRun = _isRun && !IsCarrying;
         int length = TreeValue.Length(_key, isRun);
-        TreeValue.Copy(file, _key, isRun, Scratch.Reserve(ref buffer, length));
+        TreeValue.Copy(versions.Reader, versions.Trees, _key, isRun, Scratch.Reserve(ref buffer, length));
         return buffer.AsSpan(0, length);
     }
 
@@ -85,7 +85,7 @@ internal readonly ref struct RevisionEntry
         Span<byte> what = stackalloc byte[1 + (isRun ? RunReference.Bytes : key.Length)];
         what[0] = (byte)kind;
         if (isRun)
-            transaction.WriteRun(key).Write(what[1..]);
+            store.Writer.WriteValue(transaction, key).Write(what[1..]);
         else
             key.CopyTo(what[1..]);
         store.Writer.Put(transaction, MvccTree.Revisions, place, what, isRun);

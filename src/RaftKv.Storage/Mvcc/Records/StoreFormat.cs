@@ -1,6 +1,6 @@
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>The store's format versions, which differ in where the versions of keys are stored.</summary>
+/// <summary>The store's format versions, which differ in where versions and their values are stored.</summary>
 internal static class StoreFormat
 {
     /// <summary>A replaced version is stored in the history tree, next to its key's other versions.</summary>
@@ -11,4 +11,7 @@ internal static class StoreFormat
 
     /// <summary>A key's newest version may be buffered outside its leaf; see <see cref="BufferedVersions"/>.</summary>
     public const int Waiting = 4;
+
+    /// <summary>A value that does not fit its cell may be compressed, and may share pages with other values.</summary>
+    public const int Packed = Pages.MetaPage.PackingVersion;
 }

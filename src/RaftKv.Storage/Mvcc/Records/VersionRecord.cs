@@ -2,6 +2,7 @@ using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.Intrinsics;
 using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
@@ -26,7 +27,7 @@ internal readonly ref struct VersionRecord
 
     public long Lease { get; init; }
 
-    /// <summary>The value's bytes, or the reference to its run.</summary>
+    /// <summary>The value's bytes, or its <see cref="ValueReference"/> if <see cref="IsRun"/> is set.</summary>
     public ReadOnlySpan<byte> Value { get; init; }
 
     public bool IsRun { get; init; }
@@ -107,19 +108,10 @@ internal readonly ref struct VersionRecord
         return length + Value.Length;
     }
 
-    /// <summary>Copies the value, from its page or from its run.</summary>
-    public void CopyValue(PageFile file, Span<byte> destination)
-    {
-        if (!IsRun)
-        {
-            Value.CopyTo(destination);
-            return;
-        }
-        RunReference run = RunReference.FromEnd(Value);
-        file.Read(run.Page, run.Checksum, destination[..(int)run.Length]);
-    }
+    /// <summary>Copies the value. If the record is in a page, its <see cref="Value"/> is invalid afterwards; see <see cref="TreeValue"/>.</summary>
+    public void CopyValue(PageReader reader, TreeRoot[] trees, Span<byte> destination) => TreeValue.Copy(reader, trees, Value, IsRun, destination);
 
-    public long ValueLength => IsRun ? RunReference.FromEnd(Value).Length : Value.Length;
+    public long ValueLength => TreeValue.Length(Value, IsRun);
 
     private static long TakeNumber(ref ReadOnlySpan<byte> bytes)
     {

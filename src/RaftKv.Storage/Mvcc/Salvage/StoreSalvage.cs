@@ -9,11 +9,12 @@ namespace RaftKv.Storage.Mvcc;
 /// member. Data that fails its checksum is omitted.
 /// </summary>
 /// <remarks>
-/// It copies the latest checkpoint whose meta page and key root are readable. An older checkpoint may lack pages that have been reused. The revision
-/// and lease indexes and the free list are rebuilt, so damage to them loses nothing. Do not use a copy with losses as a member of the old cluster,
-/// because the other members have more data. <para> Everything under an unreadable page is lost, and the report gives the number of entries and their
-/// key range. A damaged large value loses only its own entry. A key is dropped if a damaged page might have held its latest version. If any version
-/// is lost, the copy is compacted at its latest revision, so that no read returns an older version instead. </para>
+/// It copies the latest checkpoint whose meta page and roots of keys and values are readable. An older checkpoint may lack pages that have been
+/// reused. The revision and lease indexes and the free list are rebuilt, so damage to them loses nothing. Do not use a copy with losses as a member
+/// of the old cluster, because the other members have more data.
+/// <para>Everything under an unreadable page is lost, and the report gives the number of entries and their key range. A damaged page of large values
+/// loses only their entries. A key is dropped if a damaged page might have held its latest version. If any version is lost, the copy is compacted at
+/// its latest revision, so that no read returns an older version instead.</para>
 /// </remarks>
 public static class StoreSalvage
 {
@@ -51,11 +52,11 @@ public static class StoreSalvage
         if (target.Exists(TemporaryName))
             target.Delete(TemporaryName);
         List<StoreSalvageLoss> losses = [.. unusable];
-        var walk = new StoreSalvageWalk(new PageFile(file, meta.PageSizeBytes), losses);
+        var walk = new StoreSalvageWalk(new PageFile(file, meta.PageSizeBytes), losses, meta.Trees[MetaPage.FragmentTree].Root);
         var marks = (long[])meta.Marks.Clone();
         long revision = marks[MvccMetaField.Revision] + 1;
         bool keepsChanges = keepsHistory && MetaPage.VersionOf(marks) >= StoreFormat.Carrying;
-        using var copy = new StoreSalvageCopy(target, TemporaryName, meta.PageSizeBytes, makesRevisions: !keepsChanges);
+        using var copy = new StoreSalvageCopy(target, TemporaryName, meta, makesRevisions: !keepsChanges);
         var waiting = new StoreSalvageBuffered(walk, meta);
         walk.Walk(StoreSalvagePart.Keys, meta.Trees[MvccTree.Keys], (key, value, run) =>
         {
@@ -132,8 +133,9 @@ public static class StoreSalvage
         foreach (MetaPage meta in metas.OrderByDescending(meta => meta.Sequence))
         {
             var pages = new PageFile(file, meta.PageSizeBytes);
+            var walk = new StoreSalvageWalk(pages, []);
             PagePointer root = meta.Trees[MvccTree.Keys].Root;
-            if (new StoreSalvageWalk(pages, []).CanRead(root, out string reason))
+            if (walk.CanRead(root, out string reason) && walk.CanRead(root = meta.Trees[MetaPage.FragmentTree].Root, out reason))
             {
                 unusable.AddRange(newer);
                 return meta;

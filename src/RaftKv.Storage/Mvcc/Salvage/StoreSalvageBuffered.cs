@@ -6,16 +6,8 @@ namespace RaftKv.Storage.Mvcc;
 /// Finds the waiting versions in a damaged file. If it cannot tell whether a key has a waiting version, the key is lost, because its leaf may be
 /// stale.
 /// </summary>
-internal sealed unsafe class StoreSalvageBuffered(StoreSalvageWalk walk, MetaPage meta)
+internal sealed class StoreSalvageBuffered(StoreSalvageWalk walk, MetaPage meta)
 {
-    // A small cache is enough, because keys are requested in order, so each page is needed only for a while.
-    private const int PagesKept = 1024;
-
-    private readonly Loaded[] _loaded = new Loaded[PagesKept];
-
-    // A cached page. Its bytes are null if it is unreadable.
-    private readonly record struct Loaded(uint Page, byte[]? Bytes, string Reason);
-
     /// <summary>Replaces a leaf's version with the key's waiting version, if it has one. Returns false if the key is lost.</summary>
     public bool TryTakeNewest(ReadOnlySpan<byte> key, ref ReadOnlySpan<byte> version)
     {
@@ -74,30 +66,9 @@ internal sealed unsafe class StoreSalvageBuffered(StoreSalvageWalk walk, MetaPag
     // Looks up a key. Returns false if a page on the path is unreadable. The value is null if the tree does not contain the key.
     private bool TryFind(PagePointer pointer, ReadOnlySpan<byte> key, ReadOnlySpan<byte> userKey, out byte[]? value)
     {
-        value = null;
-        for (int level = -1; !pointer.IsNone;)
-        {
-            ref Loaded loaded = ref _loaded[pointer.Page % PagesKept];
-            if (loaded.Page != pointer.Page)
-                loaded = new Loaded(pointer.Page, walk.TryLoad(pointer, level, out string reason), reason);
-            if (loaded.Bytes is null)
-            {
-                walk.LoseKey(pointer.Page, userKey, loaded.Reason);
-                return false;
-            }
-            fixed (byte* at = loaded.Bytes)
-            {
-                var page = new NodePage(at);
-                if (page.IsLeaf)
-                {
-                    int index = page.LowerBound(key, walk.File, out bool found);
-                    value = found ? page.Value(index).ToArray() : null;
-                    return true;
-                }
-                level = page.Level - 1;
-                pointer = page.Child(page.FindChild(key, walk.File));
-            }
-        }
-        return true;
+        if (walk.TryFind(pointer, key, out value) is not var (page, reason))
+            return true;
+        walk.LoseKey(page, userKey, reason);
+        return false;
     }
 }

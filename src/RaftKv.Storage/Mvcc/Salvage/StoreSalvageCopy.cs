@@ -24,17 +24,18 @@ internal sealed class StoreSalvageCopy : IDisposable
     /// <summary>Begins a copy.</summary>
     /// <param name="directory">The directory for the copy.</param>
     /// <param name="name">Name of its file.</param>
-    /// <param name="pageSizeBytes">Bytes per page.</param>
+    /// <param name="source">The checkpoint that is copied. The copy has its page size and format.</param>
     /// <param name="makesRevisions">
     /// Whether to rebuild the revisions tree from the versions. If false, the caller supplies it through <see cref="PutChange"/>.
     /// </param>
-    public StoreSalvageCopy(IStorageDirectory directory, string name, int pageSizeBytes, bool makesRevisions)
+    public StoreSalvageCopy(IStorageDirectory directory, string name, MetaPage source, bool makesRevisions)
     {
         _makesRevisions = makesRevisions;
-        _store = TreeStore.Open(directory, name, pageSizeBytes, CacheBytes);
-        _cell = new byte[pageSizeBytes];
+        _store = TreeStore.Open(directory, name, source.PageSizeBytes, CacheBytes);
+        _cell = new byte[source.PageSizeBytes];
         _key = new byte[LeaseIndex.LeaseBytes + MvccStore.KeyBytesMax];
         _transaction = _store.BeginWrite();
+        _transaction.Marks[MetaPage.VersionMark] = source.Marks[MetaPage.VersionMark];
         _writing = true;
     }
 
@@ -84,6 +85,7 @@ internal sealed class StoreSalvageCopy : IDisposable
     {
         // Skip the last mark, which counts the copy's own overflow pages.
         marks.AsSpan(0, MetaPage.RunPagesMark).CopyTo(_transaction.Marks);
+        _transaction.Marks[MetaPage.UnpackedMark] = 0;
         _store.Commit(_transaction);
         _writing = false;
         _store.Checkpoint();
@@ -106,7 +108,7 @@ internal sealed class StoreSalvageCopy : IDisposable
         if (run is not null)
         {
             value.CopyTo(_cell);
-            _transaction.WriteRun(run).Write(_cell.AsSpan(value.Length - RunReference.Bytes));
+            _store.Writer.WriteValue(_transaction, run).Write(_cell.AsSpan(value.Length - RunReference.Bytes));
             value = _cell.AsSpan(0, value.Length);
         }
         _store.Writer.Put(_transaction, tree, key, value, run is not null);

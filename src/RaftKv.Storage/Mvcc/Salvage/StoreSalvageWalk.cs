@@ -1,13 +1,22 @@
 using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>
 /// Walks the readable parts of a damaged file's trees. It reports each unreadable page, with the key range and entry count from its parent.
 /// </summary>
-internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLoss> losses)
+internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLoss> losses, PagePointer fragments = default)
 {
-    /// <summary>Receives an entry. The run is the content of its overflow run, or null if the value is inline.</summary>
+    // A small cache is enough, because most lookups follow each other in order.
+    private const int PagesKept = 1024;
+
+    private readonly Loaded[] _loaded = new Loaded[PagesKept];
+
+    // A cached page. Its bytes are null if it is unreadable.
+    private readonly record struct Loaded(uint Page, byte[]? Bytes, string Reason);
+
+    /// <summary>Receives an entry. The run is the value that the cell refers to, decompressed, or null if the value is inline.</summary>
     public delegate void EntryAction(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, byte[]? run);
 
     public PageFile File => file;
@@ -57,10 +66,76 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
         ReadOnlySpan<byte> value = page.Value(index);
         if ((page.ValueInfo(index) & NodePage.RunFlag) == 0)
             entry(key, value, null);
-        else if (TryReadRun(RunReference.FromEnd(value), out string reason) is byte[] run)
+        else if (TryReadValue(page.Reference(index), out (uint Page, string Reason) damage) is byte[] run)
             entry(key, value, run);
         else
-            Lose(part, RunReference.FromEnd(value).Page, 1, key, [.. key, 0], reason);
+            Lose(part, damage.Page, 1, key, [.. key, 0], damage.Reason);
+    }
+
+    private byte[]? TryReadValue(ValueReference value, out (uint Page, string Reason) damage)
+    {
+        damage = (value.IsFragments ? fragments.Page : value.Run.Page, "");
+        try
+        {
+            byte[]? stored = value.IsFragments ? TryReadFragments(value, ref damage) : TryReadRun(value.Run, out damage.Reason);
+            if (stored is null || !value.IsCompressed)
+                return stored;
+            var plain = new byte[value.Length];
+            TreeValue.Decompress(file, fragments, value, stored, plain);
+            return plain;
+        }
+        catch (StorageCorruptException exception)
+        {
+            damage.Reason = exception.Message;
+            return null;
+        }
+    }
+
+    private byte[]? TryReadFragments(ValueReference value, ref (uint Page, string Reason) damage)
+    {
+        var stored = new byte[value.StoredLength];
+        Span<byte> key = stackalloc byte[Fragments.KeyBytes];
+        for (int done = 0; done < stored.Length;)
+        {
+            Fragments.WriteKey(key, value.Place + done);
+            if (TryFind(fragments, key, out byte[]? fragment) is { } unreadable)
+            {
+                damage = unreadable;
+                return null;
+            }
+            Fragments.Verify(file, fragments, value, done, fragment?.Length ?? 0);
+            fragment!.CopyTo(stored, done);
+            done += fragment.Length;
+        }
+        return stored;
+    }
+
+    /// <summary>Looks up a key. The value is null if the tree does not contain the key.</summary>
+    /// <returns>The unreadable page on the path and the reason, or null if the lookup succeeded.</returns>
+    public (uint Page, string Reason)? TryFind(PagePointer pointer, ReadOnlySpan<byte> key, out byte[]? value)
+    {
+        value = null;
+        for (int level = -1; !pointer.IsNone;)
+        {
+            ref Loaded loaded = ref _loaded[pointer.Page % PagesKept];
+            if (loaded.Page != pointer.Page)
+                loaded = new Loaded(pointer.Page, TryLoad(pointer, level, out string reason), reason);
+            if (loaded.Bytes is null)
+                return (pointer.Page, loaded.Reason);
+            fixed (byte* at = loaded.Bytes)
+            {
+                var page = new NodePage(at);
+                if (page.IsLeaf)
+                {
+                    int index = page.LowerBound(key, file, out bool found);
+                    value = found ? page.Value(index).ToArray() : null;
+                    return null;
+                }
+                level = page.Level - 1;
+                pointer = page.Child(page.FindChild(key, file));
+            }
+        }
+        return null;
     }
 
     /// <summary>Reads a page, and checks its level unless that is -1. Returns null if the page is unreadable.</summary>

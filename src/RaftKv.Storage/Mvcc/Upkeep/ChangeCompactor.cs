@@ -11,7 +11,7 @@ namespace RaftKv.Storage.Mvcc;
 /// A change's history entries are removed with it: format 2 entries, versions that were too large to carry, tombstones and milestones. A slice is
 /// safe to repeat after a crash, because removed entries are not found again.
 /// </remarks>
-internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
+internal sealed class ChangeCompactor(VersionWriter writer)
 {
     // The backlog at which slices double in size. Removing one change for each new change would never catch up. With a small backlog, larger slices
     // would only cause earlier checkpoints.
@@ -69,7 +69,7 @@ internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
             // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
             bool hasLeft = entry.IsCarrying ? entry.Kind == ChangeKind.Delete || entry.IsMilestone : revision >= swept;
             if (hasLeft)
-                Keep(entry.CopyKey(versions.Reader.File, ref _key), revision, order, entry);
+                Keep(entry.CopyKey(versions, ref _key), revision, order, entry);
             count++;
         }
         if (count == 0)
@@ -98,7 +98,7 @@ internal sealed class ChangeCompactor(TreeStore store, VersionWriter writer)
             RevisionEntry entry = RevisionEntry.Parse(value, isRun);
             bool strips = entry.HasReplaced && entry.Replaced.ModRevision < compacted;
             (ChangeKind kind, bool isCarrying, bool isMilestone) = (entry.Kind, entry.IsCarrying, entry.IsMilestone);
-            ReadOnlySpan<byte> key = entry.CopyKey(store.File, ref _key);
+            ReadOnlySpan<byte> key = entry.CopyKey(versions, ref _key);
             if (strips)
             {
                 writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMetaField.SweepSeenOrder]));

@@ -80,7 +80,7 @@ internal sealed class HistorySweeper(VersionWriter writer)
     {
         bool spares = revision == versions.Marks[MvccMetaField.SweepTop];
         bool goes = !spares && RevisionEntry.Of(revisions).Kind == ChangeKind.Delete;
-        (int At, int Length) key = Keep(RevisionEntry.Of(revisions).CopyKey(versions.Reader.File, ref _key));
+        (int At, int Length) key = Keep(RevisionEntry.Of(revisions).CopyKey(versions, ref _key));
         int first = _places.Count;
         bool all = TryTakeOlder(history, key, Before(revision, spares ? 0 : order));
         if (all && goes && _known.Add((revision, order)))

@@ -16,7 +16,7 @@ internal sealed class BlobWriter(TreeStore store)
         bool isRun = value.Length > TreeLimits.InlineValueBytesMax(store.PageSizeBytes, name.Length);
         int length = isRun ? RunReference.Bytes : value.Length;
         if (isRun)
-            transaction.WriteRun(value).Write(_record);
+            store.Writer.WriteValue(transaction, value).Write(_record);
         else
             value.CopyTo(_record);
         store.Writer.Put(transaction, MvccTree.Blobs, name, _record.AsSpan(0, length), isRun);
@@ -37,7 +37,7 @@ internal sealed class BlobWriter(TreeStore store)
         if (!TreeReader.TryGet(transaction.Reader, root, name, out ReadOnlySpan<byte> old, out bool wasRun))
             return;
         if (wasRun)
-            transaction.FreeRun(RunReference.FromEnd(old));
+            transaction.FreeValue(ValueReference.FromEnd(old));
         store.Writer.Delete(transaction, MvccTree.Blobs, name);
     }
 }

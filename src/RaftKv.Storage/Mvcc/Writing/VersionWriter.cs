@@ -24,7 +24,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
     public PutBuffer Puts { get; } = new();
 
     /// <summary>Which versions lose their values when the current batch replaces or deletes them.</summary>
-    public TransientRules Transient { get; } = new(store.File);
+    public TransientRules Transient { get; } = new();
 
     /// <summary>The leases from which the current batch has removed a key. Null if there are none.</summary>
     public HashSet<long>? DetachedLeases { get; set; }
@@ -108,6 +108,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         int room = Math.Min(TreeLimits.InlineValueBytesMax(store.PageSizeBytes, key.Length),
             TreeLimits.InlineValueBytesMax(store.PageSizeBytes, HistoryKey.Length(key.Length)));
         bool isRun = VersionRecord.HeaderBytesMax + value.Length > room;
+        ValueReference outside = isRun ? store.Writer.WriteValue(transaction, value) : default;
         bool waits = Find(transaction, key, mayWait: !isRun, out bool exists, out VersionRecord old);
         var record = new VersionRecord
         {
@@ -117,7 +118,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
             Version = (exists ? old.Version : origin.VersionsBefore) + 1,
             Lease = what.Lease,
         };
-        int length = WriteRecord(transaction, record, value, isRun);
+        int length = WriteRecord(record, value, isRun, outside);
         if (waits)
             waiting.Put(transaction, key, _record.AsSpan(0, length));
         else
@@ -186,8 +187,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
             transaction.Reader.Pin();
             HistoryKey.WriteSuffix(place, revision, order);
             store.Writer.Delete(transaction, MvccTree.Revisions, place);
-            if (store.Writer.LastRun.Length > 0)
-                transaction.FreeRun(store.Writer.LastRun);
+            transaction.FreeValue(store.Writer.LastValue);
         }
         transaction.EndChange();
     }
@@ -228,8 +228,7 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         HistoryKey.WriteSuffix(at, place.Revision, place.Order);
         // Delete and reinsert the entry, so that underfull pages are merged.
         store.Writer.Delete(transaction, MvccTree.Revisions, at);
-        if (store.Writer.LastRun.Length > 0)
-            transaction.FreeRun(store.Writer.LastRun);
+        transaction.FreeValue(store.Writer.LastValue);
         RevisionEntry.PutCarrying(store, transaction, change, key, place, default, isRun: false);
         transaction.EndChange();
     }
@@ -270,10 +269,10 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
     // Moves a replaced version, with its run reference, to the change that replaces it or to the history tree.
     private void Supersede(TreeTransaction transaction, int put, ReadOnlySpan<byte> key, VersionRecord old)
     {
-        if (Transient.Match(key, old))
+        if (Transient.Match(transaction, key, old))
         {
             if (old.IsRun)
-                transaction.FreeRun(RunReference.FromEnd(old.Value));
+                transaction.FreeValue(ValueReference.FromEnd(old.Value));
             old = old with { Value = default, IsRun = false };
         }
         if (old.Lease != 0)
@@ -306,12 +305,12 @@ internal sealed class VersionWriter(TreeStore store, BufferedVersions waiting)
         return written[..LeaseIndex.WriteKey(written, lease, key)];
     }
 
-    private int WriteRecord(TreeTransaction transaction, in VersionRecord record, ReadOnlySpan<byte> value, bool isRun)
+    private int WriteRecord(in VersionRecord record, ReadOnlySpan<byte> value, bool isRun, ValueReference outside)
     {
         int length = record.WriteHeader(_record);
         if (isRun)
         {
-            transaction.WriteRun(value).Write(_record.AsSpan(length));
+            outside.Write(_record.AsSpan(length));
             return length + RunReference.Bytes;
         }
         value.CopyTo(_record.AsSpan(length));

@@ -14,23 +14,36 @@ internal sealed class MetaPage
     /// <summary>Bytes written; one sector.</summary>
     public const int Bytes = 512;
 
+    /// <summary>The number of trees that belong to the layer above.</summary>
     public const int TreeCount = 8;
+
+    /// <summary>The index of the tree that holds the fragments of the other trees' values.</summary>
+    public const int FragmentTree = TreeCount;
+
+    public const int RootCount = TreeCount + 1;
     public const int MarkCount = 16;
-    public const int VersionMax = 4;
+    public const int VersionMax = PackingVersion;
     public const int VersionMin = 1;
+
+    /// <summary>The first format version with fragments and compressed values.</summary>
+    public const int PackingVersion = 5;
 
     /// <summary>The default format version, which every release can read.</summary>
     private const int VersionWritten = 2;
 
+    /// <summary>The mark that is 1 while values from before <see cref="PackingVersion"/> remain to be converted.</summary>
+    public const int UnpackedMark = MarkCount - 4;
+
     /// <summary>The index of the mark in which the layer above requests a later format version. The mark is 0 if none is needed.</summary>
     public const int VersionMark = MarkCount - 2;
 
-    /// <summary>The mark that counts the pages of large values; the others belong to the layer above.</summary>
+    /// <summary>The mark that counts the pages of overflow runs. Marks without a name here belong to the layer above.</summary>
     public const int RunPagesMark = MarkCount - 1;
 
     private const ulong Magic = 0x31_52_54_53_56_4B_46_52;   // "RFKVSTR1" read as little endian
     private const int TreesAt = 64;
     private const int MarksAt = TreesAt + TreeCount * 16;
+    private const int FragmentTreeAt = MarksAt + MarkCount * 8;
     private const int ChecksumAt = Bytes - 4;
 
     public required int PageSizeBytes { get; init; }
@@ -67,9 +80,9 @@ internal sealed class MetaPage
         BinaryPrimitives.WriteUInt32LittleEndian(destination[32..], PageCount);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[36..], FreeList.Page);
         BinaryPrimitives.WriteUInt32LittleEndian(destination[40..], FreeList.Checksum);
-        for (int i = 0; i < TreeCount; i++)
+        for (int i = 0; i < RootCount; i++)
         {
-            Span<byte> tree = destination[(TreesAt + i * 16)..];
+            Span<byte> tree = destination[RootAt(i)..];
             BinaryPrimitives.WriteUInt32LittleEndian(tree, Trees[i].Root.Page);
             BinaryPrimitives.WriteUInt32LittleEndian(tree[4..], Trees[i].Root.Checksum);
             BinaryPrimitives.WriteInt64LittleEndian(tree[8..], Trees[i].Count);
@@ -93,10 +106,10 @@ internal sealed class MetaPage
             throw new StorageCorruptException(file, offset,
                 $"the file has format version {version}; this library knows versions {VersionMin} to {VersionMax}");
         }
-        var trees = new TreeRoot[TreeCount];
-        for (int i = 0; i < TreeCount; i++)
+        var trees = new TreeRoot[RootCount];
+        for (int i = 0; i < RootCount; i++)
         {
-            ReadOnlySpan<byte> tree = source[(TreesAt + i * 16)..];
+            ReadOnlySpan<byte> tree = source[RootAt(i)..];
             trees[i] = new TreeRoot(new PagePointer(BinaryPrimitives.ReadUInt32LittleEndian(tree),
                 BinaryPrimitives.ReadUInt32LittleEndian(tree[4..])), BinaryPrimitives.ReadInt64LittleEndian(tree[8..]));
         }
@@ -116,6 +129,8 @@ internal sealed class MetaPage
         };
         return meta.IsSane() ? meta : null;
     }
+
+    private static int RootAt(int tree) => tree == FragmentTree ? FragmentTreeAt : TreesAt + tree * 16;
 
     private bool IsSane()
     {

@@ -116,11 +116,14 @@ internal readonly unsafe struct NodePage(byte* at)
         return new ReadOnlySpan<byte>(at + cell + LeafCellBytes + StoredLength(index), *(ushort*)(at + cell) & ~RunFlag);
     }
 
-    /// <summary>Updates the reference to a value's overflow run.</summary>
-    public void SetRun(int index, RunReference run)
+    /// <summary>Returns the reference to a leaf cell's value. For an inline value, it is a reference to an empty run.</summary>
+    public ValueReference Reference(int index) => (ValueInfo(index) & RunFlag) != 0 ? ValueReference.FromEnd(Value(index)) : default;
+
+    /// <summary>Updates the reference to a value that is outside its cell.</summary>
+    public void SetReference(int index, ValueReference value)
     {
         int end = CellOffset(index) + CellLength(index);
-        run.Write(new Span<byte>(at + end - RunReference.Bytes, RunReference.Bytes));
+        value.Write(new Span<byte>(at + end - RunReference.Bytes, RunReference.Bytes));
     }
 
     public PagePointer Child(int index)
@@ -368,6 +371,8 @@ internal readonly unsafe struct NodePage(byte* at)
                 return $"page {number} has a cell outside of it at slot {i}";
             if (IsLong(i) && (RestLength(i) < LongRestBytesMin || KeyRun(i).Length is < 1 or > RunReference.KeyBytesMax))
                 return $"page {number} has a long key at slot {i} whose length cannot be";
+            if (IsLeaf && (ValueInfo(i) & RunFlag) != 0 && (Value(i).Length < RunReference.Bytes || !Reference(i).IsValid(pageSizeBytes)))
+                return $"page {number} has an invalid reference to a value at slot {i}";
         }
         return null;
     }

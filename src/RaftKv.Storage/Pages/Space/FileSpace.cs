@@ -24,6 +24,12 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         ? freeList.PageCount
         : (uint)(freeList.PageCount + Math.Max(0, ReservePages + (_keepsHeadroom ? HeadroomPages : 0) + Growth - freeList.FreeCount));
 
+    /// <summary>Whether the last attempt to grow the file found the disk full.</summary>
+    public bool IsDiskFull { get; private set; }
+
+    /// <summary>Whether more than a quarter of the reserve is in use, because the file could not grow.</summary>
+    public bool IsReserveLow => _reservePagesMax > 0 && Available < ReservePages - ReservePages / 4;
+
     // The size of the reserve. Twice the page count covers the copies of two checkpoints, so a small store reserves little.
     private long ReservePages => Math.Min(_reservePagesMax, ReservePagesMin + 2L * freeList.PageCount);
 
@@ -83,11 +89,12 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         try
         {
             file.Grow((uint)pageCount);
-            return true;
+            IsDiskFull = false;
         }
         catch (StorageFullException)
         {
-            return false;
+            IsDiskFull = true;
         }
+        return !IsDiskFull;
     }
 }

@@ -144,7 +144,7 @@ public sealed class BTreeCursor
         int length = TreeValue.Length(reference, isRun: true);
         if (_large.Length < length)
             _large = new byte[length];
-        TreeValue.Copy(_file, reference, isRun: true, _large);
+        _file.ReadRun(RunReference.FromEnd(reference), _large);
         return _large.AsSpan(0, length);
     }
 }

@@ -32,7 +32,7 @@ public sealed class BTreeReadTransaction : IDisposable
                 return false;
             length = TreeValue.Length(value, isRun);
             if (length <= destination.Length)
-                TreeValue.Copy(_store.File, value, isRun, destination);
+                TreeValue.Copy(_reader, _state.Trees, value, isRun, destination);
             return true;
         }
         finally

@@ -33,7 +33,7 @@ public sealed class BTreeWriteTransaction : IDisposable
             _transaction.WriteRun(value).Write(_reference);
         _transaction.WrittenBytes += key.Length + value.Length;
         bool added = _store.Writer.Put(_transaction, BTreeStore.Tree, key, isRun ? _reference : value, isRun);
-        FreeLastRun();
+        _transaction.FreeValue(_store.Writer.LastValue);
         _transaction.EndChange();
         return added;
     }
@@ -45,7 +45,7 @@ public sealed class BTreeWriteTransaction : IDisposable
         ObjectDisposedException.ThrowIf(_ended, this);
         _transaction.BeginChange(usesReserve: true);
         bool deleted = _store.Writer.Delete(_transaction, BTreeStore.Tree, key);
-        FreeLastRun();
+        _transaction.FreeValue(_store.Writer.LastValue);
         _transaction.EndChange();
         return deleted;
     }
@@ -82,11 +82,5 @@ public sealed class BTreeWriteTransaction : IDisposable
             return;
         _ended = true;
         _store.Rollback(_transaction);
-    }
-
-    private void FreeLastRun()
-    {
-        if (_store.Writer.LastRun.Length > 0)
-            _transaction.FreeRun(_store.Writer.LastRun);
     }
 }

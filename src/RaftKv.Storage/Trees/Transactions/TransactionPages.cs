@@ -1,3 +1,5 @@
+using RaftKv.Storage.Pages;
+
 namespace RaftKv.Storage.Trees;
 
 /// <summary>The lists of pages that a transaction touches. The next transaction reuses them, to reduce garbage.</summary>
@@ -18,6 +20,8 @@ internal sealed class TransactionPages
 
     public List<uint> FreedYoungDurable { get; } = [];
 
+    public List<ValueReference> FreedFragments { get; } = [];
+
     /// <summary>Clears the lists, and releases the memory that only a very large transaction needs.</summary>
     public void Clear()
     {
@@ -27,9 +31,10 @@ internal sealed class TransactionPages
         Clear(FreedVolatile);
         Clear(FreedYoung);
         Clear(FreedYoungDurable);
+        Clear(FreedFragments);
     }
 
-    private static void Clear(List<uint> pages)
+    private static void Clear<T>(List<T> pages)
     {
         pages.Clear();
         if (pages.Capacity > CapacityKept)

@@ -46,6 +46,9 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
     /// <summary>The transaction that made the oldest of <see cref="FreedYoung"/> and <see cref="FreedYoungDurable"/>.</summary>
     public long YoungMade { get; private set; } = long.MaxValue;
 
+    /// <summary>Freed values whose fragments the commit removes. They are freed while another tree is being changed.</summary>
+    public List<ValueReference> FreedFragments => pages.FreedFragments;
+
     public PageReader Reader => store.WriterReader;
 
     /// <summary>Pages that hold large values, as of this transaction.</summary>
@@ -54,6 +57,9 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
         get => Marks[MetaPage.RunPagesMark];
         private set => Marks[MetaPage.RunPagesMark] = value;
     }
+
+    /// <summary>Whether any cell refers to an overflow run or to fragments.</summary>
+    public bool HasReferences => RunPages > 0 || Trees[MetaPage.FragmentTree].Count > 0;
 
     /// <summary>Bytes of keys and values put, for the checkpoint schedule.</summary>
     public long WrittenBytes { get; set; }
@@ -253,7 +259,16 @@ internal sealed unsafe class TreeTransaction(StorePages store, TreeState basis, 
             FreeRun(page.KeyRun(index));
     }
 
-    public void FreeRun(RunReference run)
+    /// <summary>Frees a value that is outside its cell.</summary>
+    public void FreeValue(ValueReference value)
+    {
+        if (value.IsFragments)
+            FreedFragments.Add(value);
+        else
+            FreeRun(value.Run);
+    }
+
+    private void FreeRun(RunReference run)
     {
         uint end = run.Page + run.PageCount(store.PageSizeBytes);
         for (uint page = run.Page; page < end; page++)

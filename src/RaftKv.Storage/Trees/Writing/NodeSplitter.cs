@@ -208,8 +208,8 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
             cuts[++pieces] = at;
     }
 
-    // Rebuilds consecutive children of the parent, and adds pages until there is one for each piece.
-    private void Spread(int depth, int first, int pages, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int full)
+    /// <summary>Rebuilds consecutive children of the path's page above a depth, and adds or frees pages until each piece has one.</summary>
+    public void Spread(int depth, int first, int pages, ReadOnlySpan<NodeEntry> entries, ReadOnlySpan<int> cuts, int full)
     {
         TreeTransaction transaction = path.Transaction;
         NodePage parent = path.Page(depth - 1);
@@ -247,6 +247,8 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
             if (isPrepared[piece])
                 builder.Place(piece, transaction.Reader.Get(*(PagePointer*)(payloads + piece * NodePage.BranchCellBytes)));
         }
+        for (int i = pieces; i < pages; i++)
+            transaction.Free(parent.Child(first + i).Page, transaction.Reader.Get(parent.Child(first + i)).Transaction);
         parent.SetChild(first, *(PagePointer*)payloads);
         parent.SetSummary(first, *(long*)(payloads + sizeof(PagePointer)));
         for (int i = 1; i < pages; i++)
@@ -260,13 +262,15 @@ internal sealed unsafe class NodeSplitter(int pageSizeBytes, NodeBuilder builder
             if (separator.IsLong)
                 path.NoteRun(depth - 1);
         }
-        Insert(depth - 1, first + 1, separators);
+        if (!separators.IsEmpty)
+            Insert(depth - 1, first + 1, separators);
     }
 
     // Returns the shortest key that separates two leaves. For branches, it returns the right branch's first key, which that branch does not store.
     private NodeEntry Separator(in NodeEntry left, in NodeEntry right, int level, byte* key, byte* payload)
     {
-        if (level > 0)
+        // A shortened key could fall inside the left leaf's last fragment, which may later be cut at a position beyond it.
+        if (level > 0 || path.Tree == MetaPage.FragmentTree)
         {
             right.CopyStored(0, key);
             return NodeEntry.FromBytes(key, right.InlineLength, right.IsLong ? key + right.InlineLength : null, payload,

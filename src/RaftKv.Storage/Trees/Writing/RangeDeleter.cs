@@ -123,7 +123,7 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
 
     private void Drop(PagePointer pointer, int level, bool isRunFree)
     {
-        if (level == 0 && (isRunFree || _transaction.RunPages == 0))
+        if (level == 0 && (isRunFree || !_transaction.HasReferences))
         {
             _transaction.FreeUnread(pointer.Page);
             return;
@@ -146,7 +146,7 @@ internal sealed class RangeDeleter(NodeBuilder builder, TreePath path, NodeMerge
     private void FreeRuns(NodePage page, int index)
     {
         _transaction.FreeKeyRun(page, index);
-        if (!_keepsRuns && page.IsLeaf && (page.ValueInfo(index) & NodePage.RunFlag) != 0)
-            _transaction.FreeRun(RunReference.FromEnd(page.Value(index)));
+        if (!_keepsRuns && page.IsLeaf)
+            _transaction.FreeValue(page.Reference(index));
     }
 }

@@ -9,16 +9,17 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
 
     private readonly PagePointer[] _pages = new PagePointer[DepthMax];
     private readonly int[] _indexes = new int[DepthMax];
-    private int _tree;
 
     public TreeTransaction Transaction { get; private set; } = null!;
+
+    public int Tree { get; private set; }
 
     /// <summary>Depth of the leaf; the root's is 0.</summary>
     public int Depth { get; private set; }
 
     public PageFile File => Transaction.Reader.File;
 
-    public ref TreeRoot Root => ref Transaction.Trees[_tree];
+    public ref TreeRoot Root => ref Transaction.Trees[Tree];
 
     /// <summary>The page at a depth.</summary>
     public NodePage Page(int depth) => Transaction.Reader.Get(_pages[depth]);
@@ -34,7 +35,7 @@ internal sealed unsafe class TreePath(NodeBuilder builder)
     {
         Descents++;
         Transaction = transaction;
-        _tree = tree;
+        Tree = tree;
         Depth = 0;
         PagePointer pointer = Root.Root;
         NodePage page = transaction.Own(ref pointer);

@@ -103,7 +103,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
     private bool Walk(TreeTransaction transaction, int pagesMax)
     {
         _runPagesLeft = pagesMax;
-        for (_visits = pagesMax * VisitsPerPageMoved; _tree < MetaPage.TreeCount; _tree++, _position = [])
+        for (_visits = pagesMax * VisitsPerPageMoved; _tree < MetaPage.RootCount; _tree++, _position = [])
         {
             _moves.Clear();
             _movesMax = pagesMax;
@@ -171,8 +171,7 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         {
             if (leaf.IsLong(i))
                 pages += FarPages(leaf.KeyRun(i));
-            if ((leaf.ValueInfo(i) & NodePage.RunFlag) != 0)
-                pages += FarPages(RunReference.FromEnd(leaf.Value(i)));
+            pages += FarPages(leaf.Reference(i).Run);
         }
         return pages;
     }
@@ -198,9 +197,8 @@ internal sealed class TreeShrinker(StorePages store, TreePath path)
         {
             if (page.IsLong(i) && TryMove(transaction, page.KeyRun(i), out RunReference moved))
                 page.SetKeyRun(i, moved);
-            if (page.IsLeaf && (page.ValueInfo(i) & NodePage.RunFlag) != 0
-                && TryMove(transaction, RunReference.FromEnd(page.Value(i)), out moved))
-                page.SetRun(i, moved);
+            if (page.IsLeaf && TryMove(transaction, page.Reference(i).Run, out moved))
+                page.SetReference(i, ValueReference.ToRun(moved) with { Form = page.Reference(i).Form });
         }
     }
 

@@ -26,20 +26,30 @@ internal sealed unsafe class TreeWriter : IDisposable
         _sequences = new SequenceWriter(pageSizeBytes, _builder, Path, _splitter);
         _merger = new NodeMerger(pageSizeBytes, _builder, Path);
         _deleter = new RangeDeleter(_builder, Path, _merger);
+        Values = new ValueWriter(pageSizeBytes, new FragmentWriter(pageSizeBytes, this, _builder, _splitter, _merger));
     }
 
     /// <summary>The path of the last operation.</summary>
     public TreePath Path { get; }
 
-    /// <summary>The overflow run of the value that the last put replaced or the last delete removed. Its length is 0 if there was none.</summary>
-    public RunReference LastRun { get; private set; }
+    public ValueWriter Values { get; }
+
+    /// <summary>The value that the last put replaced or the last delete removed. Its length is 0 if it was inline, or if there was none.</summary>
+    public ValueReference LastValue { get; private set; }
+
+    /// <summary>
+    /// Stores a value outside any cell, within a change. It may begin a new access, and must not be called between <see cref="Find"/> and
+    /// <see cref="PutFound"/>.
+    /// </summary>
+    public ValueReference WriteValue(TreeTransaction transaction, ReadOnlySpan<byte> value)
+        => Values.TryPack(transaction, value, out ValueReference packed) ? packed : ValueReference.ToRun(transaction.WriteRun(value));
 
     /// <summary>Puts a key with a value; <paramref name="isRun"/> means that the value ends with a run reference.</summary>
     /// <returns>Whether the key was new.</returns>
     public bool Put(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
     {
         bool found = Find(transaction, tree, key, out ReadOnlySpan<byte> old, out bool wasRun);
-        LastRun = wasRun ? RunReference.FromEnd(old) : default;
+        LastValue = wasRun ? ValueReference.FromEnd(old) : default;
         PutFound(key, value, isRun);
         return !found;
     }
@@ -71,7 +81,8 @@ internal sealed unsafe class TreeWriter : IDisposable
         }
     }
 
-    private NodePage FindLeaf(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
+    /// <summary>Makes the leaf for a key writable, and leaves <see cref="Path"/> on it. An empty tree gets an empty leaf.</summary>
+    public NodePage FindLeaf(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
         Invariant.Check(key.Length <= TreeLimits.KeyBytesMax);
         transaction.MakeRoom();     // spill before creating a first page, because an empty page must not be written
@@ -111,13 +122,13 @@ internal sealed unsafe class TreeWriter : IDisposable
     /// <returns>Whether the key existed.</returns>
     public bool Delete(TreeTransaction transaction, int tree, ReadOnlySpan<byte> key)
     {
-        LastRun = default;
+        LastValue = default;
         if (!TreeReader.TryGet(transaction.Reader, transaction.Trees[tree].Root, key, out _, out _))
             return false;
         transaction.MakeRoom();
         NodePage leaf = Path.Descend(transaction, tree, key);
         int index = leaf.LowerBound(key, Path.File, out _);
-        LastRun = ValueRun(leaf, index);
+        LastValue = leaf.Reference(index);
         transaction.FreeKeyRun(leaf, index);
         leaf.Remove(index);
         Path.Recount(-1);
@@ -139,9 +150,6 @@ internal sealed unsafe class TreeWriter : IDisposable
         transaction.MakeRoom();
         return isOpen || from.SequenceCompareTo(to) < 0 ? _deleter.Delete(transaction, tree, from, to, isOpen, keepsRuns) : 0;
     }
-
-    private static RunReference ValueRun(NodePage leaf, int index)
-        => (leaf.ValueInfo(index) & NodePage.RunFlag) != 0 ? RunReference.FromEnd(leaf.Value(index)) : default;
 
     // Returns the length of the key's inline part. For a long key, it also provides the reference to its existing or new overflow run.
     private int InlineLength(TreeTransaction transaction, NodePage leaf, int index, bool found, ReadOnlySpan<byte> key, Span<byte> keyRun)

@@ -1,0 +1,150 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>Appends values to the fragment tree and removes them, and keeps its leaves dense. See <see cref="Fragments"/>.</summary>
+/// <remarks>
+/// A fragment may fill a whole leaf. The usual limit on a cell is not needed here, because no leaf of this tree is ever split in the middle.
+/// </remarks>
+internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer, NodeBuilder builder, NodeSplitter splitter, NodeMerger merger)
+{
+    private const int Tree = MetaPage.FragmentTree;
+    private const int EntryBytes = NodePage.SlotBytes + NodePage.LeafCellBytes + Fragments.KeyBytes;
+
+    // A value is not cut to put less than this into a leaf, because every read of it would need another page.
+    private const int CutBytesMin = 32;
+
+    // This many adjacent leaves are repacked once they fit into one page less. More would leave less free space, and write more pages per removal.
+    private const int RepackedLeaves = NodeSplitter.PagesMax + 1;
+
+    private readonly TreePath _path = writer.Path;
+    private readonly int _leafBytes = pageSizeBytes - NodePage.HeaderBytes;
+    private byte[] _repacked = [];
+
+    /// <summary>Appends bytes after the last fragment, and returns their position.</summary>
+    public long Append(TreeTransaction transaction, ReadOnlySpan<byte> bytes)
+    {
+        NodePage leaf = LastLeaf(transaction);
+        long start = leaf.Count == 0 ? 0 : Fragments.PositionOf(leaf, leaf.Count - 1, _path.File) + leaf.Value(leaf.Count - 1).Length + Fragments.Gap;
+        for (int done = AppendFragment(leaf, start, bytes); done < bytes.Length;)
+            done += AppendFragment(LastLeaf(transaction), start + done, bytes[done..]);
+        return start;
+    }
+
+    /// <summary>Removes the fragments in a range of positions, which must begin and end with whole values.</summary>
+    public void Remove(TreeTransaction transaction, long start, long end)
+    {
+        Span<byte> key = stackalloc byte[Fragments.KeyBytes];
+        Span<byte> endKey = stackalloc byte[Fragments.KeyBytes];
+        Fragments.WriteKey(key, start);
+        Fragments.WriteKey(endKey, end);
+        transaction.Reader.Pin();
+        writer.DeleteRange(transaction, Tree, key, endKey, isOpen: false);
+        if (transaction.Trees[Tree].Root.IsNone)
+            return;
+        writer.FindLeaf(transaction, Tree, key);
+        if (!TryRepack())
+            return;
+        _path.Descend(transaction, Tree, key);
+        merger.Tidy();
+    }
+
+    // The bytes of a leaf's entries without prefix compression. They fit a page whatever prefix its keys have later.
+    private int BytesOf(NodePage leaf) => leaf.UsedBytes(pageSizeBytes) - NodePage.HeaderBytes + ((leaf.Count - 1) * leaf.PrefixLength);
+
+    private static bool HasRoom(int room, int bytes) => room >= EntryBytes + Math.Min(bytes, CutBytesMin);
+
+    private NodePage LastLeaf(TreeTransaction transaction)
+    {
+        transaction.Reader.Pin();
+        return writer.FindLeaf(transaction, Tree, [byte.MaxValue]);
+    }
+
+    // Appends as many bytes as fit into the last leaf, or into a new leaf if that is full. Returns how many.
+    private int AppendFragment(NodePage leaf, long position, ReadOnlySpan<byte> bytes)
+    {
+        int room = _leafBytes - BytesOf(leaf);
+        bool isFull = !HasRoom(room, bytes.Length);
+        int length = Math.Min(bytes.Length, (isFull ? _leafBytes : room) - EntryBytes);
+        byte* key = stackalloc byte[Fragments.KeyBytes];
+        Fragments.WriteKey(new Span<byte>(key, Fragments.KeyBytes), position);
+        _path.Recount(1);
+        fixed (byte* at = bytes)
+        {
+            NodeEntry entry = NodeEntry.FromBytes(key, Fragments.KeyBytes, null, at, length, length);
+            if (!isFull)
+            {
+                splitter.Insert(_path.Depth, leaf.Count, [entry]);
+                return length;
+            }
+            int count = builder.Gather(leaf, 0);
+            builder.Entries[count] = entry;
+            splitter.Spread(_path.Depth, builder.Entries.AsSpan(0, count + 1), [0, count, count + 1], full: 1);
+        }
+        return length;
+    }
+
+    // Rewrites the leaves around the path's leaf into fewer pages, if they have enough free space.
+    private bool TryRepack()
+    {
+        if (_path.Depth == 0 || _path.Page(_path.Depth - 1) is not { Count: >= RepackedLeaves } parent)
+            return false;
+        int first = Math.Clamp(_path.Index(_path.Depth - 1) - 1, 0, parent.Count - RepackedLeaves);
+        Span<NodePage> leaves = stackalloc NodePage[RepackedLeaves];
+        (int bytes, int count) = (0, 0);
+        for (int i = 0; i < leaves.Length; i++)
+        {
+            leaves[i] = TreeReader.Step(_path.Transaction.Reader, parent, first + i);
+            (bytes, count) = (bytes + BytesOf(leaves[i]), count + leaves[i].Count);
+        }
+        // Each new page loses some bytes at its end, to a new fragment's header or because a cut would be too short.
+        if (bytes > NodeSplitter.PagesMax * (_leafBytes - EntryBytes - CutBytesMin))
+            return false;
+        Span<int> cuts = stackalloc int[NodeSplitter.PagesMax + 1];
+        fixed (byte* buffer = Scratch.Reserve(ref _repacked, NodeSplitter.PagesMax * pageSizeBytes))
+        {
+            int pages = CutAgain(leaves, buffer, cuts);
+            _path.Recount(cuts[pages] - count);
+            splitter.Spread(_path.Depth, first, RepackedLeaves, builder.Entries.AsSpan(0, cuts[pages]), cuts[..(pages + 1)], full: 0);
+        }
+        return true;
+    }
+
+    // Copies the leaves' values into a buffer, and lists them in the builder as fragments that fill one page after another. Returns the page count.
+    // The cuts are the first entry of each page, followed by the entry count.
+    private int CutAgain(ReadOnlySpan<NodePage> leaves, byte* buffer, Span<int> cuts)
+    {
+        (int count, int pages, int room, long end) = (0, 0, 0, -1);
+        byte* key = null;
+        foreach (NodePage leaf in leaves)
+        {
+            for (int i = 0; i < leaf.Count; i++)
+            {
+                long position = Fragments.PositionOf(leaf, i, _path.File);
+                for (ReadOnlySpan<byte> bytes = leaf.Value(i); !bytes.IsEmpty;)
+                {
+                    if (position != end || room == 0)
+                    {
+                        if (!HasRoom(room, bytes.Length))
+                            (cuts[pages++], room) = (count, _leafBytes);
+                        key = buffer;
+                        Fragments.WriteKey(new Span<byte>(key, Fragments.KeyBytes), position);
+                        buffer += Fragments.KeyBytes;
+                        room -= EntryBytes;
+                        count++;
+                    }
+                    int taken = Math.Min(room, bytes.Length);
+                    bytes[..taken].CopyTo(new Span<byte>(buffer, taken));
+                    bytes = bytes[taken..];
+                    buffer += taken;
+                    room -= taken;
+                    end = position += taken;
+                    int length = (int)(buffer - key) - Fragments.KeyBytes;
+                    builder.Entries[count - 1] = NodeEntry.FromBytes(key, Fragments.KeyBytes, null, key + Fragments.KeyBytes, length, length);
+                }
+            }
+        }
+        cuts[pages] = count;
+        return pages;
+    }
+}

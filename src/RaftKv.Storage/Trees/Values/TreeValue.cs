@@ -1,0 +1,72 @@
+using System.Buffers;
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Wal;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>Reads a cell's value as it was put, whether it is inline, in an overflow run or in fragments, and whether or not it is compressed.</summary>
+/// <remarks>
+/// Reading fragments begins a new access of the reader (<see cref="PageReader.Pin"/>), so that a scan does not pin the pages of all its values. Spans
+/// that point into pages, including the cell itself, are invalid afterwards.
+/// </remarks>
+internal static class TreeValue
+{
+    public static int Length(ReadOnlySpan<byte> value, bool isRun) => isRun ? ValueReference.FromEnd(value).Length : value.Length;
+
+    /// <exception cref="StorageCorruptException">The value is damaged. The destination's content must not be used.</exception>
+    public static void Copy(PageReader reader, TreeRoot[] trees, ReadOnlySpan<byte> value, bool isRun, Span<byte> destination)
+    {
+        if (isRun)
+            Read(reader, trees[MetaPage.FragmentTree].Root, ValueReference.FromEnd(value), destination);
+        else
+            value.CopyTo(destination);
+    }
+
+    /// <summary>Reads a value that is outside its cell, given the root of the fragment tree.</summary>
+    /// <inheritdoc cref="Copy" path="/exception"/>
+    public static void Read(PageReader reader, PagePointer fragments, ValueReference value, Span<byte> destination)
+    {
+        if (!value.IsCompressed)
+        {
+            ReadStored(reader, fragments, value, destination[..value.StoredLength]);
+            return;
+        }
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(value.StoredLength);
+        try
+        {
+            Span<byte> block = buffer.AsSpan(0, value.StoredLength);
+            ReadStored(reader, fragments, value, block);
+            Decompress(reader.File, fragments, value, block, destination);
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    /// <summary>Decompresses the stored bytes of a value.</summary>
+    /// <inheritdoc cref="Copy" path="/exception"/>
+    public static void Decompress(PageFile file, PagePointer fragments, ValueReference value, ReadOnlySpan<byte> block, Span<byte> destination)
+    {
+        if (Lz4BlockCodec.Instance.TryDecompress(block, destination[..value.Length]))
+            return;
+        string place = value.IsFragments ? $"fragment position {value.Place}" : $"page {value.Run.Page}";
+        throw file.Corrupt(value.IsFragments ? fragments.Page : value.Run.Page,
+            $"the compressed value at {place} is not an LZ4 block of {value.Length} bytes");
+    }
+
+    private static void ReadStored(PageReader reader, PagePointer fragments, ValueReference value, Span<byte> destination)
+    {
+        if (!value.IsFragments)
+        {
+            reader.File.ReadRun(value.Run, destination);
+            return;
+        }
+        for (int done = 0; done < destination.Length;)
+        {
+            ReadOnlySpan<byte> fragment = Fragments.Get(reader, fragments, value, done);
+            fragment.CopyTo(destination[done..]);
+            done += fragment.Length;
+        }
+    }
+}

@@ -1,0 +1,62 @@
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Trees;
+
+/// <summary>Packs the values that were stored before format 5, in slices. Only their references change in the trees.</summary>
+/// <remarks>
+/// One pass over the trees in order finds every such value, because the layer above only moves references from a tree to a later tree. The position is
+/// not persisted: after a restart the pass begins again, and skips the values that are already packed.
+/// </remarks>
+internal sealed class ValueConverter(TreeStore store)
+{
+    // Skipping this many entries takes about as long as converting one page.
+    private const int EntriesPerPage = 32;
+
+    private readonly List<(byte[] Key, ValueReference Value)> _found = [];
+    private (int Tree, byte[] Key) _position = (0, []);
+    private (int Tree, byte[] Key) _next = (0, []);
+
+    public bool IsDue => store.Current.Marks[MetaPage.UnpackedMark] != 0;
+
+    /// <summary>Converts the values in about the given number of pages.</summary>
+    public void Step(TreeTransaction transaction, int pagesMax)
+    {
+        transaction.BeginChange(usesReserve: false);
+        _next = Find(transaction, (long)pagesMax * EntriesPerPage) is { } key ? (_position.Tree, key) : (_position.Tree + 1, []);
+        byte[] buffer = [];
+        foreach ((byte[] found, ValueReference value) in _found)
+        {
+            Span<byte> bytes = Scratch.Reserve(ref buffer, value.Length).AsSpan(0, value.Length);
+            store.File.ReadRun(value.Run, bytes);
+            if (!store.Writer.Values.TryPack(transaction, bytes, out ValueReference packed))
+                continue;
+            transaction.Reader.Pin();
+            NodePage leaf = store.Writer.FindLeaf(transaction, _position.Tree, found);
+            leaf.SetReference(leaf.LowerBound(found, store.File, out _), packed);
+            transaction.FreeValue(value);
+        }
+        if (_next.Tree == MetaPage.TreeCount)
+            transaction.Marks[MetaPage.UnpackedMark] = 0;
+        transaction.EndChange();
+    }
+
+    /// <summary>Advances past the last slice, after it has been committed. An uncommitted slice is repeated.</summary>
+    public void Advance() => _position = _next;
+
+    // Collects the next candidates. Returns the key to continue at, or null at the end of the tree.
+    private byte[]? Find(TreeTransaction transaction, long entriesLeft)
+    {
+        _found.Clear();
+        var cursor = new TreeCursor(transaction.Reader, transaction.Trees[_position.Tree].Root);
+        for (bool more = cursor.SeekAtLeast(_position.Key); more; more = cursor.MoveNext())
+        {
+            if (entriesLeft-- <= 0)
+                return cursor.CopyKey();
+            if (!cursor.IsRun || ValueReference.FromEnd(cursor.Value) is not { IsPlainRun: true, Length: <= ValueReference.CompressedBytesMax } value)
+                continue;
+            _found.Add((cursor.CopyKey(), value));
+            entriesLeft -= value.Run.PageCount(store.PageSizeBytes) * EntriesPerPage;
+        }
+        return null;
+    }
+}
