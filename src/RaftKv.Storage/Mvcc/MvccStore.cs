@@ -81,6 +81,9 @@ public sealed class MvccStore : IDisposable
     /// <summary>Native memory that pages take now, in bytes; <see cref="MvccOptions.CacheBytes"/> is the budget.</summary>
     public long MemoryBytes => _store.Cache.AllocatedBytes;
 
+    /// <summary>Whether the last checkpoint still has history that was compacted since.</summary>
+    internal bool CheckpointPrecedesCompaction => _store.Durable.Marks[MvccMetaField.CompactedRevision] < CompactedRevision;
+
     internal VersionWriter Writer { get; }
 
     internal BufferedVersions Waiting { get; }
@@ -100,6 +103,7 @@ public sealed class MvccStore : IDisposable
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
+        DumpFile.ExpandInPlace(directory, FileName);
         TreeStore store = TreeStore.Open(
             directory, FileName, options.PageSizeBytes, options.CacheBytes, options.ReserveBytes, options.WritesAhead);
         return new MvccStore(store, options);

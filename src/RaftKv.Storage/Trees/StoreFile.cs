@@ -12,11 +12,17 @@ internal static class StoreFile
         string temporary = name + ".new";
         using (IStorageFile file = TemporaryFile.Create(directory, temporary))
         {
-            file.SetLength(PageFile.MetaAreaBytes);
-            WriteMeta(file, Empty(pageSizeBytes));
+            Initialize(file, pageSizeBytes);
             file.Flush();
         }
         TemporaryFile.Commit(directory, temporary, name, replaces: false);
+    }
+
+    /// <summary>Writes an empty store to an empty file, without flushing it.</summary>
+    public static void Initialize(IStorageFile file, int pageSizeBytes)
+    {
+        file.SetLength(PageFile.MetaAreaBytes);
+        WriteMeta(file, Empty(pageSizeBytes));
     }
 
     public static void WriteMeta(IStorageFile file, MetaPage meta)

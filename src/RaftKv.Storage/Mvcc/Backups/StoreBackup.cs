@@ -41,6 +41,9 @@ public sealed class StoreBackup : IDisposable
     /// <summary>The newest revision in the copy.</summary>
     public long Revision { get; }
 
+    /// <summary>Opens the dump of this checkpoint. Dispose of it before this backup.</summary>
+    internal DumpWriter OpenDump() => new(_store, _meta);
+
     /// <summary>Reads a part of the copy.</summary>
     /// <param name="offset">The offset in the copy, in bytes.</param>
     /// <param name="destination">The buffer to fill. It must not extend past the end of the copy.</param>

@@ -10,17 +10,20 @@ namespace RaftKv.Storage.Mvcc;
 /// <remarks>The store of the directory must not be open when <see cref="Complete"/> is called.</remarks>
 public sealed class StoreRestore : IDisposable
 {
-    private const string TemporaryName = MvccStore.FileName + ".restore";
+    internal const string TemporaryName = MvccStore.FileName + ".restore";
+
     private const int WriteBackBytes = 4 << 20;
 
     private readonly IStorageDirectory _directory;
+    private readonly string _name;
     private IStorageFile? _file;
     private bool _isVerified;
     private long _writtenBackEnd;
 
-    private StoreRestore(IStorageDirectory directory, IStorageFile file)
+    private StoreRestore(IStorageDirectory directory, string name, IStorageFile? file)
     {
         _directory = directory;
+        _name = name;
         _file = file;
     }
 
@@ -38,7 +41,7 @@ public sealed class StoreRestore : IDisposable
         {
             if (file.Length != length)
                 file.SetLength(length);
-            return new StoreRestore(directory, file);
+            return new StoreRestore(directory, TemporaryName, file);
         }
         catch
         {
@@ -46,6 +49,9 @@ public sealed class StoreRestore : IDisposable
             throw;
         }
     }
+
+    /// <summary>Wraps a store file that was built from verified data and flushed, so that only <see cref="Complete"/> remains.</summary>
+    internal static StoreRestore OfVerified(IStorageDirectory directory, string name) => new(directory, name, file: null) { _isVerified = true };
 
     /// <summary>Writes a part of the copy. It is durable after the next <see cref="Flush"/>.</summary>
     public void Write(long offset, ReadOnlySpan<byte> piece)
@@ -70,11 +76,12 @@ public sealed class StoreRestore : IDisposable
         file.Flush();
         file.Dispose();
         _file = null;
-        using (TreeStore copy = TreeStore.OpenExisting(_directory, TemporaryName, 1 << 20))
+        DumpFile.ExpandInPlace(_directory, _name);
+        using (TreeStore copy = TreeStore.OpenExisting(_directory, _name, 1 << 20))
         {
             CheckReport report = new StoreCheck(copy).Run();
             if (!report.IsClean)
-                throw new StorageCorruptException(TemporaryName, 0, $"the copy is damaged: {report.Defects[0]}");
+                throw new StorageCorruptException(_name, 0, $"the copy is damaged: {report.Defects[0]}");
         }
         _isVerified = true;
     }
@@ -85,7 +92,7 @@ public sealed class StoreRestore : IDisposable
     {
         if (!_isVerified)
             Verify();
-        TemporaryFile.Commit(_directory, TemporaryName, MvccStore.FileName, replaces: true);
+        TemporaryFile.Commit(_directory, _name, MvccStore.FileName, replaces: true);
     }
 
     /// <summary>Ends the restore without replacing the store. A later restore can resume from the flushed parts.</summary>

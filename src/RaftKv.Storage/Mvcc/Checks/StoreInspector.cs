@@ -5,6 +5,7 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Inspects a store that is not open, without changing it.</summary>
+/// <remarks>If the file is a compressed backup, each call first decompresses it into the system's temporary folder.</remarks>
 public static class StoreInspector
 {
     private const long CacheBytes = 16L << 20;
@@ -15,7 +16,8 @@ public static class StoreInspector
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static StoreInspection Inspect(IStorageDirectory directory)
     {
-        using TreeStore store = Open(directory);
+        using ExpandedStore expanded = Expand(directory, onDamage: null);
+        using TreeStore store = TreeStore.OpenExisting(expanded.Files, MvccStore.FileName, CacheBytes);
         MetaPage meta = store.Durable;
         long[] marks = meta.Marks;
         return new StoreInspection(meta.PageSizeBytes, meta.Sequence, marks[MvccMetaField.Revision] + 1, marks[MvccMetaField.CompactedRevision],
@@ -34,15 +36,18 @@ public static class StoreInspector
     /// <exception cref="ArgumentException">The directory holds no store.</exception>
     public static CheckReport Check(IStorageDirectory directory, Action<StoreProgress>? progress = null)
     {
-        using TreeStore store = Open(directory);
-        return new StoreCheck(store, progress).Run();
+        List<string> lost = [];
+        using ExpandedStore expanded = Expand(directory, (damage, _) => lost.Add(damage.Message));
+        using TreeStore store = TreeStore.OpenExisting(expanded.Files, MvccStore.FileName, CacheBytes);
+        CheckReport report = new StoreCheck(store, progress).Run();
+        return new CheckReport([.. lost.Take(TreeChecker.DefectsMax), .. report.Defects], report.PagesReachable, report.PagesFree, report.Pages);
     }
 
-    private static TreeStore Open(IStorageDirectory directory)
+    private static ExpandedStore Expand(IStorageDirectory directory, Action<StorageCorruptException, int>? onDamage)
     {
         ArgumentNullException.ThrowIfNull(directory);
         if (!directory.Exists(MvccStore.FileName))
             throw new ArgumentException($"{directory.Path} holds no {MvccStore.FileName}.", nameof(directory));
-        return TreeStore.OpenExisting(directory, MvccStore.FileName, CacheBytes);
+        return ExpandedStore.Open(directory, onDamage);
     }
 }

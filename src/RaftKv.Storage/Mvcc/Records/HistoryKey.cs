@@ -51,6 +51,15 @@ internal static class HistoryKey
     public static (long Revision, int Order) ReadSuffix(ReadOnlySpan<byte> suffix)
         => (BinaryPrimitives.ReadInt64BigEndian(suffix), BinaryPrimitives.ReadInt32BigEndian(suffix[8..]));
 
+    /// <summary>Whether bytes from an untrusted source are a key of the history tree.</summary>
+    public static bool IsValid(ReadOnlySpan<byte> historyKey)
+    {
+        int at = GroupBytes;
+        while (at < historyKey.Length && historyKey[at] == FullGroup)
+            at += GroupBytes + 1;
+        return at + 1 + SuffixBytes == historyKey.Length && historyKey[at] <= GroupBytes;
+    }
+
     /// <summary>Decodes the user key, and returns its length.</summary>
     public static int ReadKey(ReadOnlySpan<byte> historyKey, Span<byte> destination)
     {

@@ -61,6 +61,15 @@ internal readonly ref struct RevisionEntry
 
     public static RevisionEntry Parse(ReadOnlySpan<byte> value, bool isRun) => new(value, isRun);
 
+    /// <summary>Whether bytes from an untrusted source are long enough for <see cref="Parse"/>.</summary>
+    public static bool IsWellFormed(ReadOnlySpan<byte> value) => value switch
+    {
+        [var form, ..] when (form & CarryingFlag) == 0 => true,
+        [_, <= 0x7F and var length, .. var rest] => length <= rest.Length,
+        [_, var low, var high, .. var rest] => ((low & 0x7F) | (high << 7)) <= rest.Length,
+        _ => false,
+    };
+
     public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsRun);
 
     /// <summary>Copies the key into a buffer, which grows as needed.</summary>

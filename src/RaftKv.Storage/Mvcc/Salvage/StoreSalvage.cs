@@ -33,11 +33,13 @@ public static class StoreSalvage
         ArgumentNullException.ThrowIfNull(target);
         if (target.Exists(MvccStore.FileName))
             throw new ArgumentException($"{target.Path} holds a store already.", nameof(target));
-        using IStorageFile file = damaged.Open(MvccStore.FileName);
         var unusable = new List<StoreSalvageLoss>();
+        using ExpandedStore expanded = ExpandedStore.Open(damaged, (damage, tree) => unusable.Add(LostBlocks(damage, tree)));
+        using IStorageFile file = expanded.Files.Open(MvccStore.FileName);
+        bool hasAllVersions = unusable.TrueForAll(loss => loss.Part == StoreSalvagePart.Blobs);
         MetaPage meta = Choose(file, unusable);
         var counter = new EntryCounter(meta, progress);
-        StoreSalvageReport report = Copy(file, meta, unusable, target, counter, keepsHistory: true)
+        StoreSalvageReport report = (hasAllVersions ? Copy(file, meta, unusable, target, counter, keepsHistory: true) : null)
             ?? Copy(file, meta, unusable, target, counter, keepsHistory: false)!;
         TemporaryFile.Commit(target, TemporaryName, MvccStore.FileName, replaces: false);
         return report;
@@ -175,6 +177,19 @@ public static class StoreSalvage
         {
             return exception.Message;
         }
+    }
+
+    // A dump's blocks do not say what they held. The loss begins in or after the tree of the last entry before them.
+    private static StoreSalvageLoss LostBlocks(StorageCorruptException damage, int tree)
+    {
+        StoreSalvagePart part = tree switch
+        {
+            MvccTree.Keys => StoreSalvagePart.Keys,
+            MvccTree.History => StoreSalvagePart.History,
+            MvccTree.Revisions => StoreSalvagePart.Changes,
+            _ => StoreSalvagePart.Blobs,
+        };
+        return new StoreSalvageLoss(part, damage.File, damage.Offset, 0, default, default, 0, damage.Message);
     }
 
     private static StoreSalvageLoss Checkpoint(IStorageFile file, long offset, uint page, string reason)

@@ -1,0 +1,29 @@
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Pages;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Copies the reachable data of a store into a new file, which has no free pages and no leftover bytes.</summary>
+internal static class StoreRebuild
+{
+    /// <summary>Writes the copy, and flushes it. Completing the result replaces the directory's store with the copy.</summary>
+    /// <param name="view">The state to copy.</param>
+    /// <param name="directory">The directory for the copy.</param>
+    /// <param name="temporaryName">The name of the copy's file. An existing file is replaced.</param>
+    /// <param name="progress">Called after each 256 KiB of data. It may throw to cancel the copy. May be null.</param>
+    /// <param name="formatMax">The copy's highest format version. It must not be below 4.</param>
+    /// <exception cref="StorageCorruptException">A page of the source is damaged.</exception>
+    public static StoreRestore Begin(
+        MvccReadTransaction view, IStorageDirectory directory, string temporaryName, Action? progress = null, int formatMax = MetaPage.VersionMax)
+    {
+        VersionReader versions = view.Versions;
+        long[] marks = [.. versions.Marks];
+        marks[MetaPage.VersionMark] = Math.Min(marks[MetaPage.VersionMark], formatMax);
+        DumpScan scan = new(versions);
+        using StoreBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, marks));
+        for (DumpScan.Position? next = DumpScan.Start; next is not null; progress?.Invoke())
+            builder.Add(scan.Read(next, out next));
+        builder.Complete();
+        return StoreRestore.OfVerified(directory, temporaryName);
+    }
+}

@@ -1,0 +1,63 @@
+using System.Buffers;
+using System.Buffers.Binary;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>
+/// An entry of a tree, in a form that does not depend on pages. The head is the part that always lies in the entry's cell, such as a version's
+/// numbers. The value is uncompressed, wherever the store keeps it.
+/// </summary>
+internal readonly ref struct DumpEntry
+{
+    /// <summary>The tree number of the entry that ends a dump.</summary>
+    public const int End = byte.MaxValue;
+
+    // The tree, and the lengths of key, head and value.
+    private const int HeaderBytes = 1 + 2 + 2 + 4;
+
+    public int Tree { get; private init; }
+
+    public ReadOnlySpan<byte> Key { get; private init; }
+
+    public ReadOnlySpan<byte> Head { get; private init; }
+
+    public ReadOnlySpan<byte> Value { get; private init; }
+
+    /// <summary>Appends an entry, and returns the space for its value, which the caller must fill before it appends another.</summary>
+    public static Span<byte> Write(ArrayBufferWriter<byte> entries, int tree, ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> head, int valueLength)
+    {
+        int valueAt = HeaderBytes + key.Length + head.Length;
+        Span<byte> entry = entries.GetSpan(valueAt + valueLength);
+        entry[0] = (byte)tree;
+        BinaryPrimitives.WriteUInt16LittleEndian(entry[1..], (ushort)key.Length);
+        BinaryPrimitives.WriteUInt16LittleEndian(entry[3..], (ushort)head.Length);
+        BinaryPrimitives.WriteInt32LittleEndian(entry[5..], valueLength);
+        key.CopyTo(entry[HeaderBytes..]);
+        head.CopyTo(entry[(HeaderBytes + key.Length)..]);
+        entries.Advance(valueAt + valueLength);
+        return entry.Slice(valueAt, valueLength);
+    }
+
+    /// <summary>Reads the first entry, and advances the source.</summary>
+    /// <exception cref="InvalidDataException">The source ends inside the entry.</exception>
+    public static DumpEntry Take(scoped ref ReadOnlySpan<byte> source)
+    {
+        ReadOnlySpan<byte> header = Take(ref source, HeaderBytes);
+        return new DumpEntry
+        {
+            Tree = header[0],
+            Key = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[1..])),
+            Head = Take(ref source, BinaryPrimitives.ReadUInt16LittleEndian(header[3..])),
+            Value = Take(ref source, BinaryPrimitives.ReadUInt32LittleEndian(header[5..])),
+        };
+    }
+
+    private static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpan<byte> source, uint length)
+    {
+        if (length > source.Length)
+            throw new InvalidDataException("an entry extends past the end of its block");
+        ReadOnlySpan<byte> taken = source[..(int)length];
+        source = source[(int)length..];
+        return taken;
+    }
+}

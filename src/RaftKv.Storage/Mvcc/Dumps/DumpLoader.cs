@@ -1,0 +1,60 @@
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Builds a store file from the bytes of a dump, as they arrive.</summary>
+/// <param name="directory">The directory for the new file.</param>
+/// <param name="name">The new file's temporary name.</param>
+/// <param name="source">The name of the dump in errors.</param>
+internal sealed class DumpLoader(IStorageDirectory directory, string name, string source) : IDisposable
+{
+    private BlockReader _blocks = new(DumpHeader.Magic.Length);
+    private StoreBuilder? _builder;
+
+    /// <summary>The tree of the last entry that was loaded, or null before the header.</summary>
+    public int? Tree => _builder?.Tree;
+
+    /// <summary>Loads the next bytes. The first call begins after <see cref="DumpHeader.Magic"/>.</summary>
+    /// <exception cref="StorageCorruptException">The dump is damaged.</exception>
+    public void Write(ReadOnlySpan<byte> bytes)
+    {
+        long offset = _blocks.Offset;
+        try
+        {
+            for (; _blocks.TryRead(ref bytes, out ReadOnlyMemory<byte> block); offset = _blocks.Offset)
+            {
+                if (_builder is null)
+                    _builder = new StoreBuilder(directory, name, DumpHeader.Decode(block.Span));
+                else
+                    _builder.Add(block.Span);
+            }
+        }
+        catch (InvalidDataException damage)
+        {
+            throw new StorageCorruptException(source, offset, $"the copy is damaged: {damage.Message}");
+        }
+        catch (StorageFullException)
+        {
+            _builder?.Discard();
+            throw;
+        }
+    }
+
+    /// <summary>Continues with the block at an offset, and gives up the blocks before it. The header must have been loaded.</summary>
+    public void SkipTo(long offset) => _blocks = new BlockReader(offset);
+
+    /// <summary>Throws unless exactly the whole dump has arrived.</summary>
+    /// <exception cref="StorageCorruptException">The dump is truncated, or other bytes follow it.</exception>
+    public void RequireEnd()
+    {
+        if (Tree != DumpEntry.End)
+            throw new StorageCorruptException(source, _blocks.Offset, "the copy is incomplete: it ends before its last block");
+        if (_blocks.IsInBlock)
+            throw new StorageCorruptException(source, _blocks.Offset, "the copy is damaged: other bytes follow its last block");
+    }
+
+    /// <summary>Makes the file durable with the entries that were loaded, and closes it.</summary>
+    public void Complete() => _builder!.Complete();
+
+    public void Dispose() => _builder?.Dispose();
+}

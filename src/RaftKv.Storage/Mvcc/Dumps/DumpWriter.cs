@@ -1,0 +1,94 @@
+using RaftKv.Storage.Pages;
+using RaftKv.Storage.Trees;
+
+namespace RaftKv.Storage.Mvcc;
+
+/// <summary>Produces the dump of a checkpoint on demand: its reachable entries in compressed blocks (docs/format.md).</summary>
+/// <remarks>
+/// It reads the file through a small cache of its own. So every page is verified as it is on the disk, and the store's cache keeps the pages that
+/// requests need.
+/// </remarks>
+internal sealed class DumpWriter : IDisposable
+{
+    private const long CacheBytes = 1 << 20;
+
+    // A transfer resumes at most some socket buffers before its last read. These limits let it go back 64 MiB without starting again.
+    private const int RestartsMax = 256;
+    private const int RestartDistanceBytes = 256 << 10;
+
+    private readonly PageCache _cache;
+    private readonly PageReader _reader;
+    private readonly DumpScan _scan;
+    private readonly BlockWriter _blocks = new();
+    private readonly byte[] _start;
+    private readonly List<(long Offset, DumpScan.Position Position)> _restarts = [];
+    private ReadOnlyMemory<byte> _block;
+    private long _blockOffset;
+    private DumpScan.Position? _next = DumpScan.Start;
+
+    /// <param name="store">The store.</param>
+    /// <param name="checkpoint">A durable checkpoint, which the caller keeps pinned.</param>
+    public DumpWriter(TreeStore store, MetaPage checkpoint)
+    {
+        ReaderRegistry readers = new();
+        _cache = new PageCache(store.File, readers, CacheBytes);
+        _reader = new PageReader(_cache, readers, readers.Acquire());
+        _scan = new DumpScan(new VersionReader(store, _reader, checkpoint.Trees, checkpoint.Marks));
+        byte[] header = new DumpHeader(checkpoint.PageSizeBytes, checkpoint.Marks).Encode();
+        _block = _start = [.. DumpHeader.Magic, .. _blocks.Write(header, DumpHeader.Magic.Length).Span];
+    }
+
+    /// <summary>Reads a part of the dump. Reading is fast if it continues the last read, or begins shortly before its end.</summary>
+    /// <returns>The number of bytes read. It is less than requested only at the end.</returns>
+    /// <exception cref="StorageCorruptException">A page is damaged.</exception>
+    public int Read(long offset, Span<byte> destination)
+    {
+        if (offset < _blockOffset)
+            GoBack(offset);
+        int filled = 0;
+        while (filled < destination.Length)
+        {
+            long at = offset + filled - _blockOffset;
+            if (at < _block.Length)
+            {
+                int count = (int)Math.Min(_block.Length - at, destination.Length - filled);
+                _block.Span.Slice((int)at, count).CopyTo(destination[filled..]);
+                filled += count;
+            }
+            else if (_next is { } position)
+            {
+                WriteBlock(position);
+            }
+            else
+            {
+                break;
+            }
+        }
+        return filled;
+    }
+
+    public void Dispose()
+    {
+        _reader.End();
+        _cache.Dispose();
+    }
+
+    private void WriteBlock(DumpScan.Position position)
+    {
+        ReadOnlySpan<byte> entries = _scan.Read(position, out DumpScan.Position? next);
+        (_blockOffset, _next) = (_blockOffset + _block.Length, next);
+        _block = _blocks.Write(entries, _blockOffset);
+        if (_blockOffset - (_restarts is [.., var last] ? last.Offset : 0) < RestartDistanceBytes)
+            return;
+        if (_restarts.Count == RestartsMax)
+            _restarts.RemoveAt(0);
+        _restarts.Add((_blockOffset, position));
+    }
+
+    private void GoBack(long offset)
+    {
+        _restarts.RemoveAll(restart => restart.Offset > offset);
+        (_blockOffset, _next) = _restarts is [.., var last] ? last : (0, DumpScan.Start);
+        _block = _blockOffset == 0 ? _start : default(ReadOnlyMemory<byte>);
+    }
+}
