@@ -45,7 +45,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, () => StoreCopy.Begin(_machine, _reader), StoreLog.Of(options)).Serve);
+            _node.ServeOperators(new OperatorService(this, BeginCopy, StoreLog.Of(options)).Serve);
     }
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
@@ -500,7 +500,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The revision and the size of the backup.</returns>
-    /// <remarks>The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it.</remarks>
+    /// <remarks>
+    /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. Once machine format 7 is active, the backup
+    /// is compressed and holds only reachable data. You can still open it as a store's file: <see cref="Storage.Mvcc.MvccStore.Open"/> converts it.
+    /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
     /// </exception>
@@ -509,10 +512,12 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(destination);
         await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
-        using StoreCopy copy = await Task.Run(() => StoreCopy.Begin(_machine, _reader), cancellationToken).ConfigureAwait(false);
-        await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
-        return new BackupResult { Revision = copy.Revision, Bytes = copy.Length };
+        using StoreCopy copy = await Task.Run(BeginCopy, cancellationToken).ConfigureAwait(false);
+        long bytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
+        return new BackupResult { Revision = copy.Revision, Bytes = bytes };
     }
+
+    private StoreCopy BeginCopy() => StoreCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine);
 
     /// <summary>Opens a snapshot of the whole store, for export to another system.</summary>
     /// <param name="serializable">

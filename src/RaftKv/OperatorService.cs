@@ -96,15 +96,11 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         if (!request.Serializable)
             Wait(store.ReadBarrierAsync(stopping));
         using StoreCopy copy = beginCopy();
-        Send(connection, new OperatorResponse { More = true, Count = copy.Length });
+        Send(connection, new OperatorResponse { More = true, Count = copy.FileBytes });
         byte[] message = new byte[1 + PageBytes];
         message[0] = OperatorResponse.PieceMark;
-        for (long offset = 0; offset < copy.Length; offset += PageBytes)
-        {
-            int count = (int)Math.Min(PageBytes, copy.Length - offset);
-            copy.Read(offset, message.AsMemory(1, count));
+        for (long offset = 0; copy.Read(offset, message.AsMemory(1)) is > 0 and var count; offset += count)
             connection.Send(message.AsSpan(0, 1 + count));
-        }
         return new OperatorResponse { Revision = copy.Revision };
     }
 

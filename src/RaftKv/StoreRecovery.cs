@@ -128,7 +128,7 @@ public static class StoreRecovery
     // The copy is verified as a whole before it becomes the store.
     private static void Copy(Stream backup, IStorageDirectory directory)
     {
-        using StoreRestore copy = StoreRestore.Begin(directory, length: 0);
+        using StoreImport copy = new(directory);
         byte[] piece = new byte[PieceBytes];
         long offset = 0;
         for (int read = backup.ReadAtLeast(piece, piece.Length, false); read > 0; read = backup.ReadAtLeast(piece, piece.Length, false))
@@ -141,10 +141,10 @@ public static class StoreRecovery
                     WriteOutcome.NotApplied)
                 { Error = RaftKvError.Storage };
             }
-            copy.Write(offset, piece.AsSpan(0, read));
+            copy.Write(piece.AsSpan(0, read));
             offset += read;
         }
-        copy.Complete();
+        copy.Verify().Complete();
     }
 
     private static LogPosition Applied(GroupId group, IStorageDirectory directory)

@@ -107,9 +107,7 @@ public sealed class StoreRecoveryTests
         byte[] sound = await BackupAsync(folder);
         KeyValueStoreOptions options = Alone(Path.Combine(folder.Path, "new"), "orders-2");
         byte[] damaged = [.. sound];
-        // A byte of each page, for some are free.
-        for (int page = 8192; page < sound.Length; page += 4096)
-            damaged[page + 2048] ^= 1;
+        damaged[sound.Length / 2] ^= 1;
         foreach (byte[] bytes in (byte[][])[damaged, sound[..(sound.Length / 2)], []])
         {
             using MemoryStream stream = new(bytes);

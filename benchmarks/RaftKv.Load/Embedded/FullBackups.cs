@@ -6,48 +6,84 @@ namespace RaftKv.Load.Embedded;
 /// <summary>One member with a large store: the time of a full backup beside a light load, its cost to writers, and the time of a restore.</summary>
 internal sealed class FullBackups : IMeasurement
 {
-    private const int ValueBytes = 1000;
+    public const int ValueBytes = 1000;
+    public const int Rate = 2000;
+
     private const int PutsAtOnce = 128;
     private const int SecondsMax = 20;
 
-    private readonly byte[] _value = new byte[ValueBytes];
-    private int _keys;
-
     public string Name => "full-backup";
 
-    public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
+    /// <summary>
+    /// Fills a store with random values, and saves its first backup under load. Returns the seconds until the backup was verified, and the writers'
+    /// p99 in milliseconds before and during it. Runs with the libraries that this copy was loaded with.
+    /// </summary>
+    public static async Task<(double Seconds, double Before, double During)> SaveAsync(string directory, int keys, int rate, int secondsBefore)
     {
-        (int megabytes, int rate) = (options.Megabytes ?? 1024, options.Rates?[0] ?? 2000);
-        (string member, string folder) = (Path.Combine(directory, "member"), Path.Combine(directory, "backups"));
-        _keys = (int)(((long)megabytes << 20) / ValueBytes / PutsAtOnce * PutsAtOnce);
-        Random.Shared.NextBytes(_value);
+        string member = Path.Combine(directory, "member");
         List<double> without = [], beside = [];
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = member }))
         {
-            foreach (int[][] some in Enumerable.Range(0, _keys).Chunk(PutsAtOnce).Chunk(32))
+            foreach (int[][] some in Enumerable.Range(0, keys).Chunk(PutsAtOnce).Chunk(32))
                 await Task.WhenAll(some.Select(puts => store.TransactAsync(Transaction.Always([.. puts.Select(Put)])).AsTask()));
         }
         // Opened again like the store that saves the backup, so that both start with an empty page cache.
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = member }))
         {
-            while (without.Count < options.Seconds)
-                without.Add(await WriteForASecondAsync(store, rate));
+            while (without.Count < secondsBefore)
+                without.Add(await WriteForASecondAsync(store, keys, rate));
         }
         long start = Stopwatch.GetTimestamp();
         double saved;
-        BackupOptions backup = new() { Folder = folder, Interval = TimeSpan.FromSeconds(5) };
+        BackupOptions backup = new() { Folder = Folder(directory), Interval = TimeSpan.FromSeconds(5) };
         await using (KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = member, Backup = backup }))
         {
-            while (store.BackupStatus!.LastGood is null)
-                beside.Add(await WriteForASecondAsync(store, rate));
-            saved = Stopwatch.GetElapsedTime(start).TotalSeconds;
+            Task<double> saving = Task.Run(async () =>
+            {
+                while (store.BackupStatus!.LastGood is null)
+                    await Task.Delay(20);
+                return Stopwatch.GetElapsedTime(start).TotalSeconds;
+            });
+            do
+                beside.Add(await WriteForASecondAsync(store, keys, rate));
+            while (!saving.IsCompleted);
+            saved = await saving;
         }
         Directory.Delete(member, recursive: true);
+        return (saved, Timing.Median(without), Timing.Median(beside));
+    }
 
-        RestoreOptions newest = new() { Folder = folder };
-        double byTool = await RestoreAsync(new KeyValueStoreOptions { DataDirectory = member }, store => RestorePoint.Find(newest).Restore(store));
-        double bySetting = await RestoreAsync(new KeyValueStoreOptions { DataDirectory = member, Restore = newest }, null);
-        (double plain, double saving) = (Timing.Median(without), Timing.Median(beside));
+    /// <summary>
+    /// Restores the backup of <see cref="SaveAsync"/>, and returns the seconds until the first read. Runs with the libraries that this copy was loaded
+    /// with.
+    /// </summary>
+    public static async Task<double> RestoreAsync(string directory, int keys, bool isBySetting)
+    {
+        RestoreOptions newest = new() { Folder = Folder(directory) };
+        KeyValueStoreOptions restored = new() { DataDirectory = Path.Combine(directory, "restored"), Restore = isBySetting ? newest : null };
+        long start = Stopwatch.GetTimestamp();
+        if (!isBySetting)
+            RestorePoint.Find(newest).Restore(restored);
+        double seconds;
+        await using (KeyValueStore store = await KeyValueStore.OpenAsync(restored))
+        {
+            await store.GetAsync(Backups.Key(0));
+            seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
+            if (await store.CountAsync(KeyRange.All) != keys)
+                throw new InvalidOperationException("The restored store lacks keys.");
+        }
+        Directory.Delete(restored.DataDirectory, recursive: true);
+        return seconds;
+    }
+
+    public static int KeysIn(int megabytes) => (int)(((long)megabytes << 20) / ValueBytes);
+
+    public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
+    {
+        (int megabytes, int rate) = (options.Megabytes ?? 1024, options.Rates?[0] ?? Rate);
+        (double saved, double plain, double saving) = await SaveAsync(directory, KeysIn(megabytes), rate, options.Seconds);
+        double byTool = await RestoreAsync(directory, KeysIn(megabytes), isBySetting: false);
+        double bySetting = await RestoreAsync(directory, KeysIn(megabytes), isBySetting: true);
         return
         [
             Figure.Below($"full backup of {megabytes:N0} MiB, verified", saved, SecondsMax, "s"),
@@ -58,26 +94,19 @@ internal sealed class FullBackups : IMeasurement
         ];
     }
 
-    private Operation Put(int number) => Operation.Put(Backups.Key(number), _value);
+    private static string Folder(string directory) => Path.Combine(directory, "backups");
+
+    private static Operation Put(int number) => Operation.Put(Backups.Key(number), Value());
+
+    // Each value differs, because a backup would compress equal ones to almost nothing.
+    private static byte[] Value()
+    {
+        byte[] value = new byte[ValueBytes];
+        Random.Shared.NextBytes(value);
+        return value;
+    }
 
     // Returns the p99.
-    private async Task<double> WriteForASecondAsync(KeyValueStore store, int rate) =>
-        (await OpenLoop.RunAsync(rate, 1, _ => store.PutAsync(Backups.Key(Random.Shared.Next(_keys)), _value).AsTask())).Millis(0.99);
-
-    // Returns the seconds until the first read.
-    private async Task<double> RestoreAsync(KeyValueStoreOptions restored, Action<KeyValueStoreOptions>? before)
-    {
-        long start = Stopwatch.GetTimestamp();
-        before?.Invoke(restored);
-        double seconds;
-        await using (KeyValueStore store = await KeyValueStore.OpenAsync(restored))
-        {
-            await store.GetAsync(Backups.Key(0));
-            seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
-            if (await store.CountAsync(KeyRange.All) != _keys)
-                throw new InvalidOperationException("The restored store lacks keys.");
-        }
-        Directory.Delete(restored.DataDirectory!, recursive: true);
-        return seconds;
-    }
+    private static async Task<double> WriteForASecondAsync(KeyValueStore store, int keys, int rate) =>
+        (await OpenLoop.RunAsync(rate, 1, _ => store.PutAsync(Backups.Key(Random.Shared.Next(keys)), Value()).AsTask())).Millis(0.99);
 }

@@ -93,7 +93,7 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     /// <summary>Downloads a backup, in the format of the member's <c>BackupAsync</c>.</summary>
     /// <param name="destination">The stream to write to. After an exception, its content is not a valid backup.</param>
     /// <param name="serializable">Whether to back up the member's local state. This works without a leader, but may be stale.</param>
-    /// <param name="progress">Receives the number of bytes transferred and the total size.</param>
+    /// <param name="progress">Receives the number of bytes transferred and the total size, which is an estimate until the end.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<BackupResult> BackupAsync(
         Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken)
@@ -103,11 +103,12 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
         {
             destination.Write(piece.Span);
             done += piece.Length;
-            progress(done, total);
+            progress(done, Math.Max(total, done + 1));
         }
         OperatorRequest request = new(OperatorRequest.Backup) { Serializable = serializable };
         OperatorResponse end =
             await RunAsync(request, WriteOutcome.NotApplied, head => total = head.Count, TakePiece, cancellationToken).ConfigureAwait(false);
+        progress(done, done);
         return new BackupResult { Revision = end.Revision, Bytes = done };
     }
 

@@ -5,7 +5,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Cli.Directories;
 
-/// <summary>Presents a store's backup, which is a copy of the store's file, as a read-only directory with that file.</summary>
+/// <summary>Presents a store's backup, which is a dump or a copy of the store's file, as a read-only directory with that file.</summary>
 internal sealed class StoreBackupFile(string path) : IStorageDirectory
 {
     // The offsets of the two meta pages. A backup may contain only one of them.
@@ -20,7 +20,8 @@ internal sealed class StoreBackupFile(string path) : IStorageDirectory
             return false;
         using SafeFileHandle file = File.OpenHandle(path);
         byte[] magic = new byte[8];
-        return Metas.Any(offset => RandomAccess.Read(file, magic, offset) == magic.Length && magic.AsSpan().SequenceEqual("RFKVSTR1"u8));
+        return Metas.Any(offset => RandomAccess.Read(file, magic, offset) == magic.Length
+            && (magic.AsSpan().SequenceEqual("RFKVSTR1"u8) || (offset == 0 && DumpHeader.Magic.SequenceEqual(magic))));
     }
 
     public IReadOnlyList<string> List() => [MvccStore.FileName];

@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Calls;
@@ -9,37 +10,40 @@ internal sealed class StoreCopy : IDisposable
 
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
-    private readonly StoreBackup _backup;
+    private readonly StoreExport _export;
 
-    private StoreCopy(StoreReader reader, MvccStore store) => (_reader, _store, _backup) = (reader, store, store.BeginBackup());
+    private StoreCopy(StoreReader reader, MvccStore store, bool isDump) =>
+        (_reader, _store, _export) = (reader, store, new StoreExport(store.BeginBackup(), isDump));
 
-    public long Revision => _backup.Revision;
+    public long Revision => _export.Backup.Revision;
 
-    public long Length => _backup.Length;
+    /// <summary>The size of the store's file. A compressed copy is usually smaller.</summary>
+    public long FileBytes => _export.Backup.Length;
 
     /// <summary>Takes a checkpoint, and opens it for copying.</summary>
-    public static StoreCopy Begin(KeyValueStateMachine machine, StoreReader reader) => reader.Use(store =>
+    public static StoreCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat) => reader.Use(store =>
     {
         machine.Checkpoint();
-        return new StoreCopy(reader, store);
+        return new StoreCopy(reader, store, MachineFormat.CompressesCopies(activeFormat));
     });
 
-    public async Task WriteAsync(Stream destination, CancellationToken cancellationToken)
+    /// <summary>Writes the copy, and returns its length.</summary>
+    public async Task<long> WriteAsync(Stream destination, CancellationToken cancellationToken)
     {
         byte[] piece = new byte[PieceBytes];
-        for (long offset = 0; offset < Length;)
+        long offset = 0;
+        while (Read(offset, piece) is > 0 and var count)
         {
-            int count = (int)Math.Min(piece.Length, Length - offset);
-            Read(offset, piece.AsMemory(0, count));
             await destination.WriteAsync(piece.AsMemory(0, count), cancellationToken).ConfigureAwait(false);
             offset += count;
         }
+        return offset;
     }
 
-    public void Dispose() => _backup.Dispose();
+    public void Dispose() => _export.Dispose();
 
     // The store may be replaced or closed between two reads, so each read checks it.
-    public void Read(long offset, Memory<byte> piece) => _reader.Use(store =>
+    public int Read(long offset, Memory<byte> piece) => _reader.Use(store =>
     {
         if (store != _store)
         {
@@ -48,7 +52,6 @@ internal sealed class StoreCopy : IDisposable
                 Error = RaftKvError.Busy,
             };
         }
-        _backup.Read(offset, piece.Span);
-        return offset;
+        return _export.Read(offset, piece.Span);
     });
 }

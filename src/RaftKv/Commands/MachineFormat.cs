@@ -32,6 +32,9 @@ internal static class MachineFormat
     /// <summary>The newest format that this build supports.</summary>
     public const int Newest = Seventh;
 
+    /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
+    public static bool CompressesCopies(int format) => format >= Seventh;
+
     /// <summary>
     /// The format of the store's file while a machine format is active. Every build that supports the machine format can read it, so a snapshot can
     /// be sent to any member.

@@ -19,7 +19,7 @@ namespace RaftKv;
 /// returns an error; it never stops the member.
 /// </remarks>
 public sealed class KeyValueStateMachine
-    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IDisposable
+    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IFormatAwareSnapshots, IDisposable
 {
     // Versions removed or pages moved in one round: well under a millisecond of work.
     private const int TidySteps = 64;
@@ -266,7 +266,26 @@ public sealed class KeyValueStateMachine
     public IMachineSnapshot OpenSnapshot()
     {
         lock (_replacing)
-            return new StoreSnapshot(Store.BeginBackup());
+            return new StoreSnapshot(new StoreExport(Store.BeginBackup(), isDump: false));
+    }
+
+    IMachineSnapshot IFormatAwareSnapshots.OpenSnapshot(int activeFormat)
+    {
+        if (!MachineFormat.CompressesCopies(activeFormat))
+            return OpenSnapshot();
+        lock (_replacing)
+        {
+            try
+            {
+                if (Store.CheckpointPrecedesCompaction)
+                    Checkpoint();
+            }
+            catch (StorageFullException)
+            {
+                // The previous checkpoint is larger, but just as valid.
+            }
+            return new StoreSnapshot(new StoreExport(Store.BeginBackup(), isDump: true));
+        }
     }
 
     /// <inheritdoc/>

@@ -6,21 +6,16 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Machine;
 
 /// <summary>The store as of one checkpoint, for transfer to another member.</summary>
-internal sealed class StoreSnapshot(StoreBackup backup) : IMachineSnapshot, IVerifiableSnapshot
+internal sealed class StoreSnapshot(StoreExport export) : IMachineSnapshot, IVerifiableSnapshot
 {
-    public LogPosition Position => new(new Term(backup.Position.Term), new LogIndex(backup.Position.Index));
+    public LogPosition Position => new(new Term(export.Backup.Position.Term), new LogIndex(export.Backup.Position.Index));
 
-    public long? Length => backup.Length;
+    public long? Length => export.Length;
 
-    public int Read(long offset, Span<byte> destination)
-    {
-        int count = (int)Math.Min(destination.Length, backup.Length - offset);
-        backup.Read(offset, destination[..count]);
-        return count;
-    }
+    public int Read(long offset, Span<byte> destination) => export.Read(offset, destination);
 
     // The store records what the check finds.
-    public void Verify() => backup.FindDefects(progress: null);
+    public void Verify() => export.Backup.FindDefects(progress: null);
 
-    public void Dispose() => backup.Dispose();
+    public void Dispose() => export.Dispose();
 }

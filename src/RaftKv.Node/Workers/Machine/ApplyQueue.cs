@@ -97,7 +97,7 @@ internal sealed class ApplyQueue : IApplySink
     }
 
     /// <summary>Opens a snapshot, between batches if necessary. Returns null if the state machine does not support snapshots.</summary>
-    public Task<IMachineSnapshot?> OpenSnapshotAsync()
+    public Task<IMachineSnapshot?> OpenSnapshotAsync(int activeFormat)
     {
         if (_machine is not ISnapshotMachine machine)
             return Task.FromResult<IMachineSnapshot?>(null);
@@ -112,7 +112,7 @@ internal sealed class ApplyQueue : IApplySink
         {
             try
             {
-                opened.SetResult(machine.OpenSnapshot());
+                opened.SetResult(machine is IFormatAwareSnapshots aware ? aware.OpenSnapshot(activeFormat) : machine.OpenSnapshot());
             }
             catch (Exception e)
             {

@@ -85,7 +85,7 @@ internal sealed class GroupMachine
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     public async Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast)
     {
-        IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync().ConfigureAwait(true);
+        IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync(_publisher.Status.ActiveFormat.Machine).ConfigureAwait(true);
         if (snapshot is not null && snapshot.Position.Index < atLeast.Index)
         {
             snapshot.Dispose();
@@ -119,7 +119,7 @@ internal sealed class GroupMachine
         if (_publisher.Status.Applied < atLeast.Index)
             return null;
         await _queue.CheckpointAsync().ConfigureAwait(true);
-        IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync().ConfigureAwait(true);
+        IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync(_publisher.Status.ActiveFormat.Machine).ConfigureAwait(true);
         if (snapshot is null || snapshot.Position.Index >= atLeast.Index)
             return snapshot;
         snapshot.Dispose();

@@ -1,6 +1,7 @@
 using RaftKv.Node.Transport;
 using RaftKv.Node.Workers;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Testing.Network;
@@ -101,14 +102,22 @@ internal sealed class SimulatedSnapshotFetch(
     {
         byte[] piece = new byte[PieceBytes];
         int? count = null;
-        try
+        string? refusal = null;
+        network.Serve(order.From, _ =>
         {
-            network.Serve(order.From, _ => count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_heldBytes, piece));
-        }
-        catch (OperationCanceledException cancelled)
+            try
+            {
+                count = network.OpenSnapshots.Find(order.From, To, Group)?.Read(_heldBytes, piece);
+            }
+            catch (Exception e) when (e is OperationCanceledException or StorageCorruptException)
+            {
+                refusal = e.Message;
+            }
+        });
+        if (refusal is not null)
         {
             network.OpenSnapshots.Close(order.From, To, Group);
-            Abort($"member {order.From} refused: {cancelled.Message}");
+            Abort($"member {order.From} refused: {refusal}");
             return;
         }
         if (count is null)

@@ -11,7 +11,7 @@ internal static class ChangeEntries
     public static IEnumerable<BackupEntry> Read(IEnumerable<ReadOnlyMemory<byte>> content)
     {
         ArrayBufferWriter<byte> waiting = new();
-        foreach (ReadOnlyMemory<byte> piece in content)
+        foreach (ReadOnlyMemory<byte> piece in ChangeCompression.Decompress(content))
         {
             waiting.Write(piece.Span);
             ReadOnlyMemory<byte> rest = waiting.WrittenMemory;

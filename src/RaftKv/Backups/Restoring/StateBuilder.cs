@@ -78,14 +78,10 @@ internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOpt
     private void Copy(BackupName full, IStorageDirectory directory)
     {
         progress?.Invoke(0, 1);
-        using StoreRestore copy = StoreRestore.Begin(directory, length: 0);
-        long offset = 0;
+        using StoreImport copy = new(directory);
         foreach (ReadOnlyMemory<byte> piece in Reported(place.Read(full), size => $"has read {size} of the full backup {full}"))
-        {
-            copy.Write(offset, piece.Span);
-            offset += piece.Length;
-        }
-        copy.Complete();
+            copy.Write(piece.Span);
+        copy.Verify().Complete();
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> Reported(IEnumerable<ReadOnlyMemory<byte>> content, Func<string, string> describe)

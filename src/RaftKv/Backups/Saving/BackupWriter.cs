@@ -1,4 +1,5 @@
 using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Node;
 using RaftKv.Raft;
 using RaftKv.Records;
@@ -73,6 +74,8 @@ internal sealed class BackupWriter
     public long SavedRevision { get; private set; }
 
     private NodeId Self => _node.Status.NodeId;
+
+    private bool Compresses => MachineFormat.CompressesCopies(_node.Status.ActiveFormat.Machine);
 
     public BackupJob NewJob() => new(_settings.Target, _reader, _threads);
 
@@ -267,7 +270,8 @@ internal sealed class BackupWriter
             _record.RequireLeadership();
             BackupName name = new(state.History, Stamp(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
             long afterIndex = last is null ? full!.Index : state.Index;
-            await job.SaveAsync(name, source.Read(from, full is null ? state.Digests : null, _machine.Journal!, afterIndex)).InPlace();
+            IEnumerable<ReadOnlyMemory<byte>> content = source.Read(from, full is null ? state.Digests : null, _machine.Journal!, afterIndex);
+            await job.SaveAsync(name, Compresses ? ChangeCompression.Compress(job.Paced(content)) : content).InPlace();
             state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests, Index = source.Index };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
             if (audit is { IsOvertaken: true } && audit.History.With(name).Head != name)
@@ -287,7 +291,7 @@ internal sealed class BackupWriter
             return true;
         });
         long id = BackupName.FullId(generation, _node.DrawNumber());
-        return new FullBackup(NewJob(), revision => new BackupName(state.History, Stamp(state.Last), 0, revision, id, 0));
+        return new FullBackup(NewJob(), Compresses, revision => new BackupName(state.History, Stamp(state.Last), 0, revision, id, 0));
     }
 
     // Keeps timestamps increasing despite small clock skew between leaders. After a large skew, uses the current time, so that the error does not

@@ -1,3 +1,4 @@
+using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
@@ -5,13 +6,13 @@ namespace RaftKv.Backups;
 /// <summary>Copies the store's last checkpoint to the target, while changes continue to be saved.</summary>
 internal sealed class FullBackup
 {
-    private readonly StoreBackup _copy;
+    private readonly StoreExport _export;
 
     /// <summary>Pins the checkpoint until the job is released.</summary>
-    public FullBackup(BackupJob job, Func<long, BackupName> name)
+    public FullBackup(BackupJob job, bool isDump, Func<long, BackupName> name)
     {
-        (Job, _copy) = (job, job.Hold(static store => store.BeginBackup()));
-        Name = name(_copy.Revision);
+        (Job, _export) = (job, job.Hold(store => new StoreExport(store.BeginBackup(), isDump)));
+        Name = name(_export.Backup.Revision);
     }
 
     public BackupJob Job { get; }
@@ -19,18 +20,18 @@ internal sealed class FullBackup
     public BackupName Name { get; }
 
     /// <summary>The index of the last log entry that the backup includes.</summary>
-    public long Index => _copy.Position.Index;
+    public long Index => _export.Backup.Position.Index;
 
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
 
-    // Pages are copied without verification. Check them now, because a restore might find the damage only after the good backups were deleted. The
-    // check follows the copy, so that it also finds damage that occurred during the copy.
-    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect), _copy.Length);
+    // Check the whole store now, because a restore might find the damage only after the good backups were deleted. The check follows the copy, so
+    // that it also finds damage that occurred during the copy.
+    public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect), _export.Backup.Length);
 
     private string? FindDefect()
     {
-        IReadOnlyList<string> defects = Job.Read(() => _copy.FindDefects(Job.Step));
+        IReadOnlyList<string> defects = Job.Read(() => _export.Backup.FindDefects(Job.Step));
         HasFoundDamage = defects.Count > 0;
         return HasFoundDamage ? $"this member's store is damaged: {defects[0]}" : null;
     }
@@ -38,14 +39,20 @@ internal sealed class FullBackup
     private IEnumerable<ReadOnlyMemory<byte>> Pieces()
     {
         byte[] buffer = new byte[BackupFrames.PayloadBytesMax];
-        for (long offset = 0; offset < _copy.Length; offset += buffer.Length)
+        for (long offset = 0; Job.Read(() => Read(offset, buffer)) is > 0 and var count; offset += count)
+            yield return buffer.AsMemory(0, count);
+    }
+
+    private int Read(long offset, byte[] buffer)
+    {
+        try
         {
-            yield return Job.Read(() =>
-            {
-                Memory<byte> piece = buffer.AsMemory(0, (int)Math.Min(buffer.Length, _copy.Length - offset));
-                _copy.Read(offset, piece.Span);
-                return piece;
-            });
+            return _export.Read(offset, buffer);
+        }
+        catch (StorageCorruptException damage)
+        {
+            HasFoundDamage = true;
+            throw new IOException($"{Name} is not kept, because this member's store is damaged: {damage.Message}.", damage);
         }
     }
 }

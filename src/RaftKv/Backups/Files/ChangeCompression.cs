@@ -1,0 +1,64 @@
+using System.Buffers;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Backups;
+
+/// <summary>Compresses the content of change files, and reads it in both its compressed and its plain form.</summary>
+internal static class ChangeCompression
+{
+    // Plain content begins with the length of an entry, and no entry is as long as this number.
+    private static readonly byte[] Magic = "RKBZ"u8.ToArray();
+
+    /// <summary>Returns the compressed content in pieces. Each piece is valid until the next is requested.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> Compress(IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        yield return Magic;
+        (BlockWriter blocks, ArrayBufferWriter<byte> waiting, long offset) = (new(), new(), 0);
+        foreach (ReadOnlyMemory<byte> piece in content)
+        {
+            waiting.Write(piece.Span);
+            if (waiting.WrittenCount < BlockWriter.PlainBytesWanted)
+                continue;
+            ReadOnlyMemory<byte> block = blocks.Write(waiting.WrittenSpan, offset);
+            offset += block.Length;
+            waiting.ResetWrittenCount();
+            yield return block;
+        }
+        if (waiting.WrittenCount > 0)
+            yield return blocks.Write(waiting.WrittenSpan, offset);
+    }
+
+    /// <summary>Returns the plain content in pieces. Each piece is valid until the next is requested.</summary>
+    /// <param name="content">The file's frames. In a compressed file, the first frame is the magic number alone.</param>
+    /// <exception cref="InvalidDataException">A block is truncated or damaged.</exception>
+    public static IEnumerable<ReadOnlyMemory<byte>> Decompress(IEnumerable<ReadOnlyMemory<byte>> content)
+    {
+        BlockReader? blocks = null;
+        foreach ((int number, ReadOnlyMemory<byte> piece) in content.Index())
+        {
+            if (number == 0 && piece.Span.SequenceEqual(Magic))
+            {
+                blocks = new BlockReader(0);
+            }
+            else if (blocks is null)
+            {
+                yield return piece;
+            }
+            else
+            {
+                for (ReadOnlyMemory<byte> rest = piece; TryRead(blocks, ref rest, out ReadOnlyMemory<byte> plain);)
+                    yield return plain;
+            }
+        }
+        if (blocks is { IsInBlock: true })
+            throw new InvalidDataException("its last block is incomplete");
+    }
+
+    private static bool TryRead(BlockReader blocks, ref ReadOnlyMemory<byte> rest, out ReadOnlyMemory<byte> plain)
+    {
+        ReadOnlySpan<byte> bytes = rest.Span;
+        bool isRead = blocks.TryRead(ref bytes, out plain);
+        rest = rest[^bytes.Length..];
+        return isRead;
+    }
+}

@@ -1,0 +1,96 @@
+using System.Net;
+using System.Text;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Raft;
+using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Released.Tests;
+
+/// <summary>Members with the last release's libraries and members with today's send each other their state.</summary>
+public sealed class MixedTransferTests
+{
+    private const int Keys = 1500;
+
+    /// <summary>Starts a member through the released API only.</summary>
+    /// <returns>A function that takes <c>fill</c>, <c>describe</c> or <c>stop</c>.</returns>
+    public static async Task<Func<string, Task<string>>> StartAsync(string directory, int member, IPEndPoint[] addresses)
+    {
+        KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
+        {
+            DataDirectory = Path.Combine(directory, $"{member}"),
+            NodeId = new NodeId(member + 1),
+            Listen = addresses[member],
+            Members = addresses.Index().ToDictionary(one => new NodeId(one.Index + 1), one => (EndPoint)one.Item),
+            RequestTimeout = TimeSpan.FromMinutes(1),
+            CheckpointBytes = 64 * 1024,
+            LogSegmentBytes = 64 * 1024,
+            LogBytesKeptMax = 0,
+        });
+        return async word =>
+        {
+            if (word == "stop")
+            {
+                await store.DisposeAsync();
+                return "";
+            }
+            foreach (int[] some in Enumerable.Range(0, word == "fill" ? Keys : 0).Chunk(50))
+                await Task.WhenAll(some.Select(number => store.PutAsync($"key/{number}", Value(number)).AsTask()));
+            RangeResult all = await store.RangeAsync(KeyRange.All);
+            return string.Join('\n', all.Items.Select(pair => $"{pair.KeyText} {pair.ModRevision} {pair.ValueText}"));
+        };
+    }
+
+    [Theory, Long]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public async Task A_member_that_was_away_receives_the_state_of_the_others(bool areSendersReleased, bool isReceiverReleased)
+    {
+        LibraryContext libraries = MixedObjectTests.LastRelease();
+        using TemporaryFolder folder = new();
+        IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
+        Task<Func<string, Task<string>>> Start(int member) => (member == 2 ? isReceiverReleased : areSendersReleased)
+            ? libraries.Call<Task<Func<string, Task<string>>>>(typeof(MixedTransferTests), nameof(StartAsync), folder.Path, member, addresses)
+            : StartAsync(folder.Path, member, addresses);
+        Func<string, Task<string>>[] members = await Task.WhenAll(Start(0), Start(1), Start(2));
+        try
+        {
+            await members[2]("describe");
+            await members[2]("stop");
+            string expected = await members[0]("fill");
+            await Until.True(() => !IsInLog(folder.Path, 0) && !IsInLog(folder.Path, 1), "the senders have released the first put");
+
+            members[2] = await Start(2);
+
+            Assert.Equal(expected, await members[2]("describe"));
+            Assert.False(IsInLog(folder.Path, 2));
+        }
+        finally
+        {
+            await Task.WhenAll(members.Select(member => member("stop")));
+        }
+    }
+
+    // From inline values to those of several pages.
+    private static string Value(int number) => $"value of {number}.".PadRight(number % 10 * 1500, (char)('a' + number % 26));
+
+    // Whether a member's log still has the first put.
+    private static bool IsInLog(string directory, int member)
+    {
+        try
+        {
+            return Directory.GetFiles(Path.Combine(directory, $"{member}", "wal"), "*.wal").Any(path =>
+            {
+                using FileStream file = new(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete);
+                using StreamReader text = new(file, Encoding.Latin1);
+                return text.ReadToEnd().Contains(Value(0), StringComparison.Ordinal);
+            });
+        }
+        catch (FileNotFoundException)
+        {
+            // A segment was released during the search, so the result is unknown.
+            return true;
+        }
+    }
+}
