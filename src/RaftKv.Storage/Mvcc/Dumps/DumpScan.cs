@@ -104,6 +104,6 @@ internal sealed class DumpScan(VersionReader versions)
     {
         ReadOnlySpan<byte> stored = cell[headLength..];
         Span<byte> value = DumpEntry.Write(_entries, tree, key, cell[..headLength], TreeValue.Length(stored, isRun));
-        TreeValue.Copy(versions.Reader.File, stored, isRun, value);
+        TreeValue.Copy(versions.Reader, versions.Trees, stored, isRun, value);
     }
 }

@@ -26,7 +26,7 @@ internal sealed class StoreBuilder : IDisposable
         _store = TreeStore.OpenExisting(directory, name, CacheBytes);
         _transaction = _store.BeginWrite();
         header.Marks.CopyTo(_transaction.Marks);
-        _transaction.Marks[MvccMetaField.Carried] = 0;
+        _transaction.Marks[MvccMetaField.Carried] = _transaction.Marks[MetaPage.UnpackedMark] = 0;
         _cell = new byte[header.PageSizeBytes];
     }
 
@@ -86,6 +86,14 @@ internal sealed class StoreBuilder : IDisposable
         _loader = null;
     }
 
+    private ValueReference WriteValue(ReadOnlySpan<byte> value)
+    {
+        _transaction.BeginChange(usesReserve: false);
+        ValueReference written = _store.Writer.WriteValue(_transaction, value);
+        _transaction.EndChange();
+        return written;
+    }
+
     private void Add(in DumpEntry entry)
     {
         _loader ??= new TreeBulkLoader(_store.Pages, _transaction, Tree);
@@ -100,7 +108,7 @@ internal sealed class StoreBuilder : IDisposable
             throw new InvalidDataException($"an entry of tree {Tree} does not fit in a page");
         entry.Head.CopyTo(_cell);
         if (isRun)
-            _transaction.WriteRun(entry.Value).Write(_cell.AsSpan(entry.Head.Length));
+            WriteValue(entry.Value).Write(_cell.AsSpan(entry.Head.Length));
         else
             entry.Value.CopyTo(_cell.AsSpan(entry.Head.Length));
         _loader.Add(entry.Key, _cell.AsSpan(0, length), isRun);
