@@ -404,7 +404,7 @@ public sealed class KeyValueStoreOptions
         : TimeProvider;
 
     /// <summary>Creates the node's options from these options.</summary>
-    internal RaftNodeOptions ForNode() => new()
+    internal RaftNodeOptions ForNode(int formatMax = MachineFormat.Newest) => new()
     {
         NodeId = NodeId,
         ClusterId = ClusterId,
@@ -440,7 +440,7 @@ public sealed class KeyValueStoreOptions
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,
-        FormatMax = MachineFormat.Newest,
+        FormatMax = formatMax,
         ActivatesFormats = ActivatesFormats,
         ReplaceVoterAfter = ReplaceVoterAfter,
         RemoveMemberAfter = RemoveMemberAfter,

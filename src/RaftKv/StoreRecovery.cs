@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Commands;
 using RaftKv.Images;
 using RaftKv.Node;
 using RaftKv.Raft;
@@ -98,7 +99,8 @@ public static class StoreRecovery
     /// </param>
     /// <remarks>
     /// If the call is interrupted, repeat it. The member cannot be opened until a call has completed. All acknowledged writes are available as soon
-    /// as a quorum of the members is running.
+    /// as a quorum of the members is running. The member starts with the newest format. If <see cref="KeyValueStoreOptions.ActivatesFormats"/> is
+    /// off, it starts with machine format 6, in which values are not packed.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the disk
@@ -110,9 +112,11 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(fill);
         FormerLog? former = null;
+        // The member starts with this format active. If formats are held back, it must be one that the previous release can read.
+        int format = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Sixth;
         FoundedGroup group = new(default, [], directory =>
         {
-            using StoreLoad load = new(directory);
+            using StoreLoad load = new(directory, format);
             (LogPosition known, Term term) = fill(load);
             load.Complete();
             former = new FormerLog(term, load.Undecided);
@@ -122,7 +126,7 @@ public static class StoreRecovery
             Learners = learners,
             Follows = () => former!,
         };
-        ClusterRecovery.Found(options.ForNode(), [group]);
+        ClusterRecovery.Found(options.ForNode(format), [group]);
     }
 
     // The copy is verified as a whole before it becomes the store.

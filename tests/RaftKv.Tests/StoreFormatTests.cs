@@ -27,6 +27,10 @@ public sealed class StoreFormatTests
         Assert.Equal(3, machine.Store.Format);
         KeyValueStateMachineTests.Apply(machine, commands, ref index, MachineFormat.Third);
         Assert.Equal(4, machine.Store.Format);
+        KeyValueStateMachineTests.Apply(machine, commands, ref index, MachineFormat.Sixth);
+        Assert.Equal(4, machine.Store.Format);
+        KeyValueStateMachineTests.Apply(machine, commands, ref index, MachineFormat.Seventh);
+        Assert.Equal(5, machine.Store.Format);
     }
 
     // A member that lags gets the later format before it has applied what raises it. One that is rebuilt may get a state from before.

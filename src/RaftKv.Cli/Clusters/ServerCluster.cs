@@ -69,7 +69,9 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
                 await Any.Administration.MoveMemberAsync(member, PeerUrl(order), cancellationToken).ConfigureAwait(false);
                 return null;
             case MembershipAction.ActivateFormat:
-                throw new IOException("Servers activate a new format automatically when all of them support it.");
+                throw new IOException(
+                    "Servers activate a new format automatically when all of them support it. If they have --activate-formats=false, restart them "
+                    + "one by one without that flag.");
             default:
                 throw new IOException("The etcd API does not support this change. Remove the member, then add a new one.");
         }

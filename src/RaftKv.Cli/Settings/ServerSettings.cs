@@ -112,8 +112,11 @@ internal sealed class ServerSettings
     /// <summary>Whether the member was added to a cluster that exists.</summary>
     public bool JoinsExisting => _values.Text("initial-cluster-state") == "existing";
 
-    // A negative value means no quota.
-    private long QuotaBytes => _values.Number("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
+    /// <summary>Whether a new format becomes active as soon as all members support it.</summary>
+    public bool ActivatesFormats => _values.Switch("activate-formats");
+
+    /// <summary>The store size at which puts are rejected. A negative value means no quota.</summary>
+    public long QuotaBytes => _values.Number("quota-backend-bytes") is not 0 and var bytes ? bytes : new EtcdApiOptions().QuotaBytes;
 
     /// <summary>Creates the store's options.</summary>
     public KeyValueStoreOptions Store(MemberIdentity identity, ICertificateSource? certificates, ILoggerFactory loggers) => new()
@@ -143,6 +146,8 @@ internal sealed class ServerSettings
         // Puts are rejected at the quota. The store's reserve for deletions and compaction is added on top.
         StoreBytesMax = QuotaBytes is < 0 or > StoreBytesMost ? 0 : Math.Max(StoreLimits.StoreBytesMin, QuotaBytes + (QuotaBytes / 7)),
         AlarmsStay = true,
+        // A new cluster has nothing to roll back to, and cannot serve the etcd API in the first format.
+        ActivatesFormats = ActivatesFormats || !(identity.Joined || Directories.DataLayout.IsStore(StoreDirectory)),
         Backup = _backup,
         Restore = _restore,
         // Operators must use the etcd API, which enforces authentication and permissions.

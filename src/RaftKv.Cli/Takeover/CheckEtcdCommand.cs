@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Tools;
+using RaftKv.Etcd;
 using RaftKv.Etcd.Clients;
 using RaftKv.Etcd.Takeover;
 using RaftKv.EtcdFiles;
@@ -19,10 +20,16 @@ internal static class CheckEtcdCommand
     {
         Option<string> folder = new("--data-dir") { Description = "the data directory of an etcd", Required = true };
         Option<string?> logFolder = new("--wal-dir") { Description = "etcd's log directory, if it is separate" };
+        Option<long> quota = new("--quota-backend-bytes") { Description = "the server's quota; 0 for the default of 2 GiB, negative for none" };
+        Option<bool> activates = new("--activate-formats")
+        {
+            Description = "false if the server will run with --activate-formats=false",
+            DefaultValueFactory = _ => true,
+        };
         Option<string> format = ToolOutput.Format();
         Command command = new("check-etcd", "check that an etcd member can be taken over; changes nothing, and etcd may be running")
         {
-            folder, logFolder, format,
+            folder, logFolder, quota, activates, format,
         };
         server.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -35,7 +42,9 @@ internal static class CheckEtcdCommand
                     ? await CopyRunningAsync(directory, log, server.ConnectToOne(parsed), scratch, cancellationToken).ConfigureAwait(false)
                     : EtcdDirectory.Open(directory, log);
                 string store = Path.Combine(scratch, "store");
-                EtcdSummary summary = StoreBuilder.Build(source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, null);
+                EtcdSummary summary =
+                    StoreBuilder.Build(source, store, new IPEndPoint(IPAddress.Loopback, 0), TimeSpan.Zero, parsed.GetValue(activates), null);
+                StoreBuilder.RequireQuota(summary, QuotaBytes(parsed.GetValue(quota), source), parsed.GetValue(activates));
                 output.Write(parsed.GetValue(format)!, Describe(source, summary, store));
             }
             catch (EtcdFileException e)
@@ -48,6 +57,13 @@ internal static class CheckEtcdCommand
             }
         });
         return command;
+    }
+
+    // A database beyond the default quota shows that etcd has a larger one, which its files do not record.
+    private static long QuotaBytes(long given, EtcdDirectory source)
+    {
+        long usual = new EtcdApiOptions().QuotaBytes;
+        return given != 0 ? given : new FileInfo(source.Database.Path).Length > usual ? -1 : usual;
     }
 
     private static bool IsInUse(string database)
@@ -99,6 +115,7 @@ internal static class CheckEtcdCommand
         ["cluster"] = $"{source.Log.ClusterId:x}",
         ["revision"] = summary.Revision,
         ["authentication"] = summary.IsAuthEnabled,
+        ["store bytes"] = summary.StoreBytesUsed,
         ["bytes needed"] = new DirectoryInfo(store).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length),
         ["members"] = new JsonArray(
         [

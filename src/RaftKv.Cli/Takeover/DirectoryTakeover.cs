@@ -2,6 +2,7 @@ using System.Globalization;
 using RaftKv.Cli.Directories;
 using RaftKv.Cli.Logs;
 using RaftKv.Cli.Settings;
+using RaftKv.Etcd.Takeover;
 using RaftKv.EtcdFiles;
 using RaftKv.EtcdFiles.Members;
 using RaftKv.Node.Transport;
@@ -84,13 +85,14 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
             ("cluster-id", $"{source.Log.ClusterId:x}"), ("last-entry", (long)source.Log.LastIndex));
         try
         {
-            EtcdOrigin files = Build(source);
+            (EtcdOrigin files, EtcdSummary summary) = Build(source);
             if (DataLayout.IsStore(Store) && EtcdOrigin.Read(Store) is var known && !await SupersedesAsync(files, known).ConfigureAwait(false))
             {
                 log.Warn("etcd has run on this directory and changed nothing; the store is served as it was", ("etcd-files", _etcd));
                 (files with { State = known?.State }).Write(Store);
                 return;
             }
+            StoreBuilder.RequireQuota(summary, settings.QuotaBytes, settings.ActivatesFormats);
             Migrate();
             if (Directory.Exists(Store))
                 SetAside();
@@ -104,17 +106,17 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         }
     }
 
-    private EtcdOrigin Build(EtcdDirectory source)
+    private (EtcdOrigin Files, EtcdSummary Summary) Build(EtcdDirectory source)
     {
         try
         {
             RemoveStaged();
-            StateSummary state = StateSummary.Of(StoreBuilder.Build(
-                source, _staged, settings.Peers.Listen[0], settings.LeaseTimeMin,
-                count => log.Info("taking over versions of keys", ("count", count))));
-            EtcdOrigin origin = EtcdOrigin.Of(_data, EtcdOrigin.BackupOf(source), state);
+            EtcdSummary summary = StoreBuilder.Build(
+                source, _staged, settings.Peers.Listen[0], settings.LeaseTimeMin, settings.ActivatesFormats,
+                count => log.Info("taking over versions of keys", ("count", count)));
+            EtcdOrigin origin = EtcdOrigin.Of(_data, EtcdOrigin.BackupOf(source), StateSummary.Of(summary));
             origin.Write(_staged);
-            return origin;
+            return (origin, summary);
         }
         catch (Exception e) when (e is RaftKvException or UnauthorizedAccessException || (e is IOException and not EtcdFileException))
         {

@@ -14,7 +14,8 @@ internal static class StoreBuilder
     /// <summary>Builds the store in a new folder.</summary>
     /// <returns>A summary of the store's content.</returns>
     /// <exception cref="IOException">The files cannot be taken over, or the folder cannot be written.</exception>
-    public static EtcdSummary Build(EtcdDirectory source, string folder, IPEndPoint listen, TimeSpan leaseTimeMin, Action<long>? progress)
+    public static EtcdSummary Build(
+        EtcdDirectory source, string folder, IPEndPoint listen, TimeSpan leaseTimeMin, bool activatesFormats, Action<long>? progress)
     {
         if (source.Members.Members.All(member => member.Id != source.Log.NodeId))
         {
@@ -34,9 +35,22 @@ internal static class StoreBuilder
             NodeId = new NodeId(identity.NodeId),
             Listen = listen,
             Members = identity.Addresses(),
+            ActivatesFormats = activatesFormats,
         };
         EtcdSummary summary = EtcdTakeover.Load(source, options, leaseTimeMin, progress);
         MemberIdentityFile.WriteInto(folder, identity);
         return summary;
+    }
+
+    /// <summary>Refuses a store that would reject all puts. A negative quota means that there is none.</summary>
+    /// <exception cref="IOException">The store is not below the quota.</exception>
+    public static void RequireQuota(EtcdSummary summary, long quotaBytes, bool activatesFormats)
+    {
+        if (quotaBytes < 0 || summary.StoreBytesUsed < quotaBytes)
+            return;
+        throw new IOException(
+            $"etcd's data takes {summary.StoreBytesUsed} bytes after the takeover, but the quota is {quotaBytes} bytes, so all puts would fail; "
+            + "raise --quota-backend-bytes on all members, or delete keys and compact in etcd first. "
+            + (activatesFormats ? "" : "Without --activate-formats=false, the data may take less space. ") + "Nothing was changed.");
     }
 }

@@ -38,6 +38,9 @@ public sealed class EtcdSummary
     /// <summary>The members. The list is empty if the store has never served the etcd API.</summary>
     public IReadOnlyList<EtcdMemberInfo> Members { get; }
 
+    /// <summary>The bytes in use in the converted store, which count toward the quota. It is 0 in the summary of an image.</summary>
+    public long StoreBytesUsed { get; internal init; }
+
     /// <summary>Summarizes an image of a store.</summary>
     public static EtcdSummary Of(StoreImage image)
     {

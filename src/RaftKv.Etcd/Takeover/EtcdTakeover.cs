@@ -55,7 +55,10 @@ public static class EtcdTakeover
             load.BeginUndecided(known);
             foreach (EtcdLogEntry entry in source.Entries.SkipWhile(entry => entry.Index <= source.Known))
                 replay.Apply(entry);
-            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName));
+            summary = new EtcdSummary(load.Revision, load.GetRecord(AuthStore.RecordName), load.GetRecord(MemberRegistry.RecordName))
+            {
+                StoreBytesUsed = load.UsedBytes,
+            };
             return (known, new Term((long)Math.Max(source.Log.State.Term, source.Log.LastTerm)));
         });
         return summary!;

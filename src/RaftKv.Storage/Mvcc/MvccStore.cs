@@ -16,7 +16,7 @@ public sealed class MvccStore : IDisposable
     /// <summary>Longest value in bytes: 1 GiB.</summary>
     public const long ValueBytesMax = 1L << 30;
 
-    /// <summary>The newest format version of the file in releases up to 0.3. Use <see cref="NewestFormat"/> to get later formats too.</summary>
+    /// <summary>Format version 4. Programs have this constant compiled in, so it no longer grows; use <see cref="NewestFormat"/>.</summary>
     public const int FormatMax = StoreFormat.Waiting;
 
     /// <summary>Name of the file in its directory.</summary>

@@ -28,6 +28,9 @@ internal static class StoreActions
         ("past", 4), ("stale", 3), ("compact", 3), ("hold", 1),
     ];
 
+    // Long values get each form that the store has: compressed or not, within one page of fragments or across several.
+    private const int PaddingForms = 4;
+
     /// <summary>The initial actions: create the accounts, and start the watches, one of which is slow.</summary>
     public static IEnumerable<string> Prologue(int members)
     {
@@ -53,7 +56,7 @@ internal static class StoreActions
         string what = word switch
         {
             "put" or "both" when random.Chance(LongShare) =>
-                FormattableString.Invariant($"{word} k{random.Next(Keys)} v{number}.{new string('x', LongBytes)}"),
+                FormattableString.Invariant($"{word} k{random.Next(Keys)} v{number}.{Padding(number)}"),
             "put" or "swap" or "both" => FormattableString.Invariant($"{word} k{random.Next(Keys)} v{number}"),
             "get" or "del" or "stale" or "look" => FormattableString.Invariant($"{word} k{random.Next(Keys)}"),
             "lease" => FormattableString.Invariant($"lease {number} {500 + random.Next(4000)}"),
@@ -68,5 +71,18 @@ internal static class StoreActions
             _ => word,
         };
         return FormattableString.Invariant($"c{client} {1 + random.Next(members)} {what}");
+    }
+
+    private static string Padding(long number)
+    {
+        SplittableRandom noise = new((ulong)number);
+        string Noise(int length) => string.Concat(Enumerable.Range(0, length).Select(_ => (char)('a' + noise.Next(26))));
+        return (number % PaddingForms) switch
+        {
+            0 => new string('x', LongBytes),
+            1 => Noise(LongBytes),
+            2 => Noise(LongBytes) + new string('x', LongBytes),
+            _ => Noise(LongBytes + noise.Next(3 * LongBytes)),
+        };
     }
 }

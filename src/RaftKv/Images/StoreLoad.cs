@@ -30,6 +30,7 @@ public sealed class StoreLoad : IDisposable
     private const long FormerEntry = 1;
 
     private readonly MvccStore _store;
+    private readonly int _format;
     private readonly List<Command> _undecided = [];
     private MvccWriteTransaction _batch;
     private CommandRunner _runner;
@@ -37,16 +38,22 @@ public sealed class StoreLoad : IDisposable
     private int _batchVersions;
     private bool _isUndecided;
 
-    internal StoreLoad(IStorageDirectory directory)
+    internal StoreLoad(IStorageDirectory directory, int format)
     {
+        _format = format;
         long cacheBytes = Math.Clamp(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, CacheBytesMin, CacheBytesMax);
-        _store = MvccStore.Open(directory, new MvccOptions { CacheBytes = cacheBytes, CheckpointBytes = long.MaxValue / 4 });
+        // No version may wait outside its leaf, because nothing merges them during the load.
+        _store = MvccStore.Open(
+            directory, new MvccOptions { CacheBytes = cacheBytes, CheckpointBytes = long.MaxValue / 4, SettledBytesMax = long.MaxValue });
         (_batch, _runner) = Begin();
-        _batch.RaiseFormat(MachineFormat.StoreFormat(MachineFormat.Second));
+        _batch.RaiseFormat(MachineFormat.StoreFormat(format));
     }
 
     /// <summary>The latest revision that was loaded.</summary>
     public long Revision => _batch.Revision;
+
+    /// <summary>The bytes in use in the store's file, as of the last committed batch.</summary>
+    internal long UsedBytes => _store.UsedBytes;
 
     internal IReadOnlyList<Command> Undecided => _undecided;
 
@@ -159,7 +166,7 @@ public sealed class StoreLoad : IDisposable
 
     private bool Run(LogPosition at, StoreCommand command)
     {
-        Command entry = new(at, CommandCodec.Write(command), MachineFormat.Newest);
+        Command entry = new(at, CommandCodec.Write(command), _format);
         if (_isUndecided)
             _undecided.Add(entry);
         else if ((_batchBytes += entry.Payload.Length) > BatchBytesMax)

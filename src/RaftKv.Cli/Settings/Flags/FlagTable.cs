@@ -115,6 +115,7 @@ internal static class FlagTable
     [
         new("enable-console", FlagKind.Switch, "false", "serve the web console at /console on the client port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
+        new("activate-formats", FlagKind.Switch, "true", "use a new data format as soon as all members support it; false keeps a rollback possible"),
         new("backup-folder", FlagKind.Text, "", "the folder or bucket URL where the leader saves backups; all members should share it"),
         new("backup-interval", FlagKind.Duration, $"{new BackupOptions().Interval.TotalSeconds}s", "how often changes are saved"),
         new("backup-full-interval", FlagKind.Duration, $"{new BackupOptions().FullInterval.TotalHours}h", "how often the whole store is saved"),
