@@ -228,7 +228,7 @@ public class MvccShrinkTests
         using MvccWriteTransaction batch = store.BeginWrite();
         batch.RaiseFormat(MvccStore.NewestFormat);
         for (int key = 0; key < keys; key++)
-            batch.Put([(byte)(key >> 8), (byte)key], new byte[valueBytes]);
+            batch.Put([(byte)(key >> 8), (byte)key], PackedStores.Value(key, valueBytes));
         batch.Compact(batch.Revision);
         batch.Commit(store.Applied);
     }

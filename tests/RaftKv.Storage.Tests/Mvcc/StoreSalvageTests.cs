@@ -124,7 +124,7 @@ public class StoreSalvageTests(ITestOutputHelper output)
             HashSet<string> readable = [.. HistoryKeys(disk, losses).Select(Convert.ToHexString)];
             List<byte[]> lost = [.. all.Where(key => !readable.Contains(Convert.ToHexString(key)))];
             Assert.Equal(lost.Count, losses.Sum(loss => loss.Entries));
-            Assert.All(lost, key => Assert.True(IsIn(losses.Single(), UserKey(key))));
+            Assert.All(lost, key => Assert.True(losses.Any(loss => IsIn(loss, UserKey(key)))));
             IEnumerable<byte[]> kept = all.Where(key => readable.Contains(Convert.ToHexString(key)));
             // A range refers to keys, not versions, so the keys at its two ends may have versions that were not lost.
             IEnumerable<byte[]> named = kept.Select(UserKey).Where(key => losses.Exists(loss => IsIn(loss, key)));
@@ -207,8 +207,9 @@ public class StoreSalvageTests(ITestOutputHelper output)
     {
         using IStorageFile file = disk.Root.Open(Name);
         var keys = new List<byte[]>();
-        new StoreSalvageWalk(new PageFile(file, PageBytes), losses).Walk(StoreSalvagePart.History,
-            StoreFile.ReadMeta(file).Trees[MvccTree.History], (key, _, _) => keys.Add(key.ToArray()));
+        TreeRoot[] trees = StoreFile.ReadMeta(file).Trees;
+        new StoreSalvageWalk(new PageFile(file, PageBytes), losses, trees[MetaPage.FragmentTree].Root).Walk(
+            StoreSalvagePart.History, trees[MvccTree.History], (key, _, _) => keys.Add(key.ToArray()));
         return keys;
     }
 
@@ -248,8 +249,10 @@ public class StoreSalvageTests(ITestOutputHelper output)
         Assert.Equal(source.Trees.Current.Trees.Take(MvccTree.WaitingKeys).Select(tree => tree.Count),
             store.Trees.Current.Trees.Take(MvccTree.WaitingKeys).Select(tree => tree.Count));
         Assert.Equal(0, store.Trees.Current.Trees[MvccTree.WaitingKeys].Count);
-        // The count of overflow pages may differ, because the new file has different leaf boundaries and separators.
-        Assert.Equal(source.Trees.Current.Marks.SkipLast(1), store.Trees.Current.Marks.SkipLast(1));
+        // The count of overflow pages may differ, because the new file has different leaf boundaries and separators. Its values are packed.
+        long[] marks = source.Trees.Current.Marks[..MetaPage.RunPagesMark];
+        marks[MetaPage.UnpackedMark] = 0;
+        Assert.Equal(marks, store.Trees.Current.Marks.SkipLast(1));
     }
 
     // Checks that the copy has exactly the data that the damaged store can still read, and that the report's ranges cover the rest.
