@@ -1,4 +1,5 @@
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
 
@@ -43,13 +44,13 @@ public sealed class OperatorTests
     public async Task A_full_store_refuses_puts_until_history_is_compacted_and_the_alarm_disarmed()
     {
         await using TestServer server = await TestServer.StartAsync("--quota-backend-bytes=2000000");
-        string value = new('x', 100_000);
+        string value = Incompressible.Text(100_000);
         string answer = "OK\n";
         for (int i = 0; i < 60 && answer == "OK\n"; i++)
             answer = await Etcdctl.RunAsync(server, $"put big {value}");
         Assert.Contains("etcdserver: mvcc: database space exceeded", answer, StringComparison.Ordinal);
         Assert.Contains("alarm:NOSPACE", await Etcdctl.RunAsync(server, "alarm list"), StringComparison.Ordinal);
-        Assert.Contains("xxx", await Etcdctl.RunAsync(server, "get big"), StringComparison.Ordinal);
+        Assert.Contains(value, await Etcdctl.RunAsync(server, "get big"), StringComparison.Ordinal);
 
         string status = await Etcdctl.RunAsync(server, "get none -w json");
         string revision = status.Split("\"revision\":")[1].Split(',')[0];

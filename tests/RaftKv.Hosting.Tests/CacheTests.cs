@@ -43,9 +43,10 @@ public sealed class CacheTests
         long first = (await host.Store.PutAsync("cache/own", "first")).Revision;
         await host.Store.PutAsync("cache/own", "second");
         DistributedCacheEntryOptions anHour = new() { AbsoluteExpirationRelativeToNow = TimeSpan.FromHours(1) };
+        byte[] value = Incompressible.Bytes(2048);
 
         for (int round = 0; round < 500; round++)
-            await Task.WhenAll(Enumerable.Range(0, 100).Select(entry => cache.SetAsync($"entry {entry}", new byte[2048], anHour)));
+            await Task.WhenAll(Enumerable.Range(0, 100).Select(entry => cache.SetAsync($"entry {entry}", value, anHour)));
 
         Assert.InRange(host.Store.Status.StoreBytesUsed, 0, 5_000_000);
         await Until.True(() => host.Store.Status.StoreBytes < 10_000_000, "the file has shrunk");

@@ -54,7 +54,7 @@ public sealed class HealthTests
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.Services.AddHealthChecks().AddRaftKv());
         for (int i = 0; i < 70; i++)
-            await host.Store.PutAsync("k"u8.ToArray(), new byte[1024 * 1024]);
+            await host.Store.PutAsync("k"u8.ToArray(), Incompressible.Bytes(1024 * 1024));
         HealthReportEntry ready = default;
 
         await Until.True(async () => (ready = (await CheckAsync(host)).Entries["raftkv-ready"]).Status != HealthStatus.Healthy, "the check tells");

@@ -27,7 +27,7 @@ public sealed class LongReadTests
             attestationInterval: TimeSpan.FromHours(1), cacheBytes: CacheBytes,
             openStorage: path => new HangingDirectory(OsDirectory.Open(path), hangs, goOn) { SlowBytes = slow });
         KeyValueStore leader = trio.Stores[await trio.UntilLeaderAsync()];
-        byte[] value = [.. slow, .. new byte[CacheBytes]];
+        byte[] value = [.. slow, .. Incompressible.Bytes(CacheBytes)];
         await trio.UntilReachedAsync((await leader.PutAsync("large"u8.ToArray(), value)).Revision);
         // Only now, because a follower that lags gets the value from the leader's log file.
         goOn.Reset();

@@ -45,7 +45,7 @@ internal sealed class ExaminedApplication(int size) : IExaminedCluster
     {
         try
         {
-            await _stores[0]!.PutAsync(key, new string('x', valueBytes));
+            await _stores[0]!.PutAsync(key, Incompressible.Text(valueBytes));
             return true;
         }
         catch (RaftKvException)

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests.Support;
 
@@ -57,7 +58,7 @@ internal sealed class Seat(string folder, string name)
     }
 
     public Task<JsonNode> PutAsync(string key, int valueBytes = 1) =>
-        CallAsync("kv/put", $$"""{"key":"{{Base64(key)}}","value":"{{Base64(new string('x', valueBytes))}}"}""");
+        CallAsync("kv/put", $$"""{"key":"{{Base64(key)}}","value":"{{Base64(valueBytes == 1 ? "x" : Incompressible.Text(valueBytes))}}"}""");
 
     /// <summary>Its number for clients.</summary>
     public async Task<ulong> IdAsync() => ulong.Parse((string)(await SucceedAsync("maintenance/status"))["header"]!["member_id"]!, null);

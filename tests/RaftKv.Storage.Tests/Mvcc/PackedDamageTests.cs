@@ -30,7 +30,8 @@ public class PackedDamageTests
             {
                 transaction.FreeValue(old);
                 byte[] bytes = Convert.FromHexString(block);
-                return (bytes.Length == 0 ? ValueReference.ToFragments(0, 0) : store.Trees.Writer.WriteValue(transaction, bytes)).CompressedFrom(1000);
+                ValueReference stored = bytes.Length == 0 ? ValueReference.ToFragments(0, 0) : store.Trees.Writer.WriteValue(transaction, bytes);
+                return stored.CompressedFrom(1000);
             });
 
             Assert.Contains("not an LZ4 block of 1000 bytes", Assert.Throws<StorageCorruptException>(() => store.TryGet(Key(Victim), out _)).Message);
@@ -117,7 +118,8 @@ public class PackedDamageTests
         using (MvccStore store = MvccStore.Open(_disk.Root, new MvccOptions()))
         {
             Assert.Contains($"page {at / 4096} ", Assert.Single(store.Check().Defects));
-            unreadable = [.. Enumerable.Range(0, Keys).Where(key => Record.Exception(() => store.TryGet(Key(key), out _)) is StorageCorruptException)];
+            unreadable =
+                [.. Enumerable.Range(0, Keys).Where(key => Record.Exception(() => store.TryGet(Key(key), out _)) is StorageCorruptException)];
         }
 
         Assert.Contains(Victim, unreadable);

@@ -129,7 +129,7 @@ public class PackedValueTests
         Put(store, Enumerable.Range(0, keys / 4).Select(number => number * 4), ValueOf);
         store.Checkpoint();
         _disk.CapacityBytes = _disk.UsedBytes;
-        Assert.Throws<StorageFullException>(() => Put(store, Enumerable.Range(keys, keys).SelectMany(number => Enumerable.Repeat(number, 50)), ValueOf));
+        Assert.Throws<StorageFullException>(() => Put(store, Enumerable.Range(keys, keys), ValueOf));
         store.Checkpoint();
 
         Compact(store);

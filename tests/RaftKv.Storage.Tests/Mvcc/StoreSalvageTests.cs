@@ -124,11 +124,11 @@ public class StoreSalvageTests(ITestOutputHelper output)
             HashSet<string> readable = [.. HistoryKeys(disk, losses).Select(Convert.ToHexString)];
             List<byte[]> lost = [.. all.Where(key => !readable.Contains(Convert.ToHexString(key)))];
             Assert.Equal(lost.Count, losses.Sum(loss => loss.Entries));
-            Assert.All(lost, key => Assert.True(losses.Any(loss => IsIn(loss, UserKey(key)))));
+            Assert.All(lost, key => Assert.Contains(losses, loss => IsIn(loss, UserKey(key))));
             IEnumerable<byte[]> kept = all.Where(key => readable.Contains(Convert.ToHexString(key)));
             // A range refers to keys, not versions, so the keys at its two ends may have versions that were not lost.
             IEnumerable<byte[]> named = kept.Select(UserKey).Where(key => losses.Exists(loss => IsIn(loss, key)));
-            Assert.InRange(named.DistinctBy(Convert.ToHexString).Count(), 0, 2);
+            Assert.InRange(named.DistinctBy(Convert.ToHexString).Count(), 0, 2 * losses.Count);
         }
     }
 

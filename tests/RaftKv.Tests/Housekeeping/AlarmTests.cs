@@ -19,7 +19,7 @@ public sealed class AlarmTests
         await using OneMember member = await OneMember.OpenAsync(storeBytesMax: BytesMax);
         KeyValueStore store = member.Store;
         long lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1), cancellationToken: Cancel)).Id;
-        byte[] value = new byte[64 * 1024];
+        byte[] value = Incompressible.Bytes(64 * 1024);
         RaftKvException full = await Assert.ThrowsAsync<RaftKvException>(async () =>
         {
             for (int i = 0; i < 1000; i++)
@@ -70,7 +70,7 @@ public sealed class AlarmTests
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
             new KeyValueStoreOptions { Storage = disk.Root, StoreBytesMax = BytesMax, AlarmsStay = true }, Cancel);
-        byte[] value = new byte[BytesMax / 4];
+        byte[] value = Incompressible.Bytes(BytesMax / 4);
         while (store.Alarms.Current.Count == 0)
         {
             try

@@ -46,7 +46,7 @@ public sealed class HistoryBytesTests
         for (int round = 0; round < 2; round++)
         {
             for (int i = 0; i < 100; i++)
-                world.Run(world.Store(leader).PutAsync("k"u8.ToArray(), new byte[ValueBytes]));
+                world.Run(world.Store(leader).PutAsync("k"u8.ToArray(), Incompressible.Bytes(ValueBytes)));
             world.Cluster.Run(3_000_000);
 
             KeyValueStoreStatus status = world.Store(leader).Status;

@@ -18,7 +18,7 @@ public sealed class LogSpaceTests
         // A disk of 400 MB, the default sizes and values of 1 MiB, all divided by eight.
         SimulatedDisk disk = new(new SplittableRandom(1)) { CapacityBytes = 50_000_000 };
         await using KeyValueStore store = await KeyValueStore.OpenAsync(Options(disk, 8 * Megabyte));
-        byte[] value = Noise(Megabyte / 8);
+        byte[] value = Incompressible.Bytes(Megabyte / 8);
 
         for (int i = 0; i < 1000; i++)
             await store.CompactAsync((await PutAsync(store, value)).Revision);
@@ -29,7 +29,8 @@ public sealed class LogSpaceTests
     {
         SimulatedDisk disk = new(new SplittableRandom(1));
         await using KeyValueStore store = await KeyValueStore.OpenAsync(Options(disk, Megabyte));
-        Transaction failing = Transaction.When(Compare.Version("k").Greater(0)).Then(Operation.Put("k"u8.ToArray(), Noise(Megabyte)));
+        Transaction failing = Transaction.When(Compare.Version("k").Greater(0))
+            .Then(Operation.Put("k"u8.ToArray(), Incompressible.Bytes(Megabyte)));
 
         for (int i = 0; i < 60; i++)
             Assert.False((await store.TransactAsync(failing)).Succeeded);
@@ -45,13 +46,6 @@ public sealed class LogSpaceTests
         LogSegmentBytes = bytes,
         CheckpointBytes = bytes,
     };
-
-    private static byte[] Noise(int bytes)
-    {
-        byte[] value = new byte[bytes];
-        new SplittableRandom(1).NextBytes(value);
-        return value;
-    }
 
     // Checkpoints and releases run beside the writer, who may be ahead of them for a moment.
     private static async Task<PutResult> PutAsync(KeyValueStore store, byte[] value)

@@ -64,7 +64,7 @@ public sealed partial class ObjectLimitTests
         await bank.ExecuteAsync(new Grow(5 << 20, isCompressible));
         await bank.SnapshotAsync();
         for (int i = 0; i < 6; i++)
-            await member.Store.PutAsync(new[] { (byte)('a' + i) }, new byte[1 << 20]);
+            await member.Store.PutAsync(new[] { (byte)('a' + i) }, Incompressible.Bytes(1 << 20));
 
         await bank.ExecuteAsync(new Grow(1, isCompressible));
         Exception? failure = await Record.ExceptionAsync(() => bank.SnapshotAsync());

@@ -120,7 +120,7 @@ public sealed class ObjectSnapshotTests
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
-        byte[] value = new byte[1 << 20];
+        byte[] value = Incompressible.Bytes(1 << 20);
         for (int i = 0; i < 70; i++)
             await member.Store.PutAsync("k"u8.ToArray(), value);
 

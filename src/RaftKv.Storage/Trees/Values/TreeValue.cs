@@ -4,7 +4,7 @@ using RaftKv.Storage.Wal;
 
 namespace RaftKv.Storage.Trees;
 
-/// <summary>Reads a cell's value as it was put, whether it is inline, in an overflow run or in fragments, and whether or not it is compressed.</summary>
+/// <summary>Reads a cell's value as it was put, from the cell, an overflow run or fragments, and decompresses it if necessary.</summary>
 /// <remarks>
 /// Reading fragments begins a new access of the reader (<see cref="PageReader.Pin"/>), so that a scan does not pin the pages of all its values. Spans
 /// that point into pages, including the cell itself, are invalid afterwards.

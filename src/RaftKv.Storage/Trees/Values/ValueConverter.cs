@@ -4,8 +4,8 @@ namespace RaftKv.Storage.Trees;
 
 /// <summary>Packs the values that were stored before format 5, in slices. Only their references change in the trees.</summary>
 /// <remarks>
-/// One pass over the trees in order finds every such value, because the layer above only moves references from a tree to a later tree. The position is
-/// not persisted: after a restart the pass begins again, and skips the values that are already packed.
+/// One pass over the trees in order finds every such value, because the layer above only moves references from a tree to a later tree. The position
+/// is not persisted: after a restart the pass begins again, and skips the values that are already packed.
 /// </remarks>
 internal sealed class ValueConverter(TreeStore store)
 {
