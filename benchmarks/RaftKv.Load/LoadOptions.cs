@@ -81,7 +81,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             Count("--size", "Bytes of a value or a proposal (256)"),
             Count("--keys", "How many keys are stored"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
-            Count("--megabytes", "Of values in limits (2048), space (5), full-backup and backup-release (1024)"),
+            Count("--megabytes", "Of values in limits (2048), space (4), full-backup and backup-release (1024)"),
             Count("--groups", "Groups of three members (1000)"),
             Count("--replicas", "Processes that find each other (20, at least 5)"),
             new Option<string>("--raftkv") { Description = "The raftkv program, native or not (that of this build)" },
@@ -109,6 +109,8 @@ internal sealed class LoadOptions(ParseResult parsed)
     public int SecondsOr(int usual) => Number("--seconds") ?? usual;
 
     public int RunsOr(int usual) => Number("--runs") ?? usual;
+
+    public int[] SizesOr(params int[] usual) => Number("--size") is { } size ? [size] : usual;
 
     public int[] ClientsOr(params int[] usual) => parsed.GetValue<int[]?>("--clients") is [_, ..] clients ? clients : usual;
 

@@ -43,7 +43,7 @@ internal static class StoreAgainstRelease
             await sides[run % sides.Length].Measure(Values(Sizes[1], isJson: true), run < sides.Length);
         bool[] both = [false, true];
         foreach ((int size, bool isJson, bool isCached, int run) in
-            from size in Sizes from isJson in both from isCached in both from run in Enumerable.Range(0, options.Runs)
+            from size in options.SizesOr(Sizes) from isJson in both from isCached in both from run in Enumerable.Range(0, options.Runs)
             select (size, isJson, isCached, run))
         {
             byte[][] values = Values(size, isJson);

@@ -24,13 +24,21 @@ internal sealed class Space : IMeasurement
 
     public async Task<IReadOnlyList<Figure>> RunAsync(LoadOptions options, string directory)
     {
-        ServerProgram etcd = options.Etcd ?? throw new FileNotFoundException("etcd is not on the PATH: name it with --etcd.");
+        IReadOnlyList<Figure> figures = options.Etcd is { } etcd
+            ? await CompareAsync(options, etcd, directory)
+            : [Figure.Failure(Name, "etcd is not on the PATH: name it with --etcd")];
+        return options.Release is null ? figures : [.. figures, .. await StoreAgainstRelease.RunAsync(options, directory)];
+    }
+
+    private static async Task<IReadOnlyList<Figure>> CompareAsync(LoadOptions options, ServerProgram etcd, string directory)
+    {
         List<Figure> figures = [];
         foreach (bool isJson in (bool[])[false, true])
         {
-            foreach (int size in Sizes)
+            // Neither system compresses small values, so their content makes no difference.
+            foreach (int size in options.SizesOr(Sizes).Where(size => !isJson || size >= LargeBytesMin))
             {
-                Data data = new(Math.Max(1, (int)((options.Megabytes ?? 5) * 1_000_000L / size)), size, isJson);
+                Data data = new(Math.Max(1, (int)((options.Megabytes ?? 4) * 1_000_000L / size)), size, isJson);
                 (double Once, double Later)[] ratios = await Task.WhenAll(
                     MeasureAsync(options.RaftKv, Path.Combine(directory, "raftkv"), data), MeasureAsync(etcd, Path.Combine(directory, "etcd"), data));
                 figures.AddRange(Judge(data, ratios[0], ratios[1]));
@@ -38,26 +46,20 @@ internal sealed class Space : IMeasurement
                     figures.Add(await TakeOverAsync(etcd, options.RaftKv, directory, data));
             }
         }
-        return options.Release is null ? figures : [.. figures, .. await StoreAgainstRelease.RunAsync(options, directory)];
+        return figures;
     }
 
     private static Figure[] Judge(Data data, (double Once, double Later) own, (double Once, double Later) etcd)
     {
-        double? limit = (data.IsJson, data.Size >= LargeBytesMin) switch
-        {
-            (true, true) => 0.7 * etcd.Once,
-            (true, false) => null,
-            (false, true) => Math.Min(1.25, 1.05 * etcd.Once),
-            (false, false) => 1.05 * etcd.Once,
-        };
+        double limit = data.IsJson ? 0.7 * etcd.Once : Math.Min(1.05 * etcd.Once, data.Size >= LargeBytesMin ? 1.25 : double.MaxValue);
         string what = $"space, {(data.IsJson ? "JSON" : "random")} values of {data.Size:N0} B";
         return [Compare(what, own.Once, etcd.Once, limit), Compare($"{what}, overwritten and compacted", own.Later, etcd.Later, 1.25 * limit)];
 
-        static Figure Compare(string what, double ratio, double peer, double? limit) => new(what, ratio, "")
+        static Figure Compare(string what, double ratio, double peer, double limit) => new(what, ratio, "")
         {
             Peers = [(ServerProgram.EtcdName, peer)],
-            Target = limit is null ? "" : $"at most {Figure.Text(limit.Value)}",
-            Passes = limit is null ? null : ratio <= limit,
+            Target = $"at most {Figure.Text(limit)}",
+            Passes = ratio <= limit,
         };
     }
 

@@ -70,7 +70,7 @@ public sealed class AlarmTests
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
             new KeyValueStoreOptions { Storage = disk.Root, StoreBytesMax = BytesMax, AlarmsStay = true }, Cancel);
-        byte[] value = Incompressible.Bytes(BytesMax / 4);
+        byte[] value = Incompressible.Bytes((int)BytesMax / 4);
         while (store.Alarms.Current.Count == 0)
         {
             try

@@ -19,12 +19,13 @@ public sealed class HistoryBytesTests
     [InlineData(2, 200)]
     [InlineData(4, 200)]
     [InlineData(4, 5000)]
+    [InlineData(5, 5000)]
     public void The_measured_history_size_approximates_what_a_compaction_frees(int format, int valueBytes)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
         Write(store, batch => batch.RaiseFormat(format));
         for (int i = 0; i < 3000; i++)
-            Write(store, batch => batch.Put([1, (byte)(i % 10)], new byte[valueBytes]));
+            Write(store, batch => batch.Put([1, (byte)(i % 10)], Incompressible.Bytes(valueBytes)));
         long used = store.UsedBytes;
         long measured;
         using (MvccReadTransaction view = store.BeginRead())
