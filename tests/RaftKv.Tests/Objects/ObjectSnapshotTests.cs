@@ -81,7 +81,7 @@ public sealed class ObjectSnapshotTests
         // A new store takes a few ticks to activate the format in which old values are dropped.
         await Until.True(() => member.Store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
         using ReplicatedObject<Bank> bank = Open(member.Store);
-        string name = new('x', 100_000);
+        string name = Incompressible.Text(100_000);
         for (int i = 0; i < 60; i++)
         {
             await bank.ExecuteAsync(new Transfer("reserve", name, 1));
