@@ -42,7 +42,7 @@ internal static class ToolCommands
             Command command = parsed.CommandResult.Command;
             around.Errors.WriteLine(command is { Subcommands.Count: > 0, Action: null }
                 ? $"raftkv {command.Name} takes one of these commands: {string.Join(", ", command.Subcommands.Select(static one => one.Name))}."
-                : UrlText.Redact(parsed.Errors[0].Message));
+                : ArgumentCheck.StraySecret(parsed) ?? UrlText.Redact(parsed.Errors[0].Message));
             return Misused;
         }
         try
@@ -84,13 +84,13 @@ internal static class ToolCommands
         MaintenanceCommands.Compact(output, new(variables)),
         MaintenanceCommands.Disarm(output, new(variables)),
         MaintenanceCommands.ActivateFormat(output, new(variables)),
-        SnapshotCommands.Create(output, new(variables)),
+        SnapshotCommands.Create(output, new(variables), new(variables)),
         ExportCommand.Create(output, new(variables)),
         CheckEtcdCommand.Create(output, new(variables)),
         DiscardCommand.Create(output),
-        CheckCommand.Create(output),
-        InspectCommand.Create(output),
-        SalvageCommand.Create(output),
+        CheckCommand.Create(output, new(variables)),
+        InspectCommand.Create(output, new(variables)),
+        SalvageCommand.Create(output, new(variables)),
         ForceNewClusterCommand.Create(output),
         BenchCommand.Create(output, new(variables)),
     };

@@ -2,6 +2,8 @@ using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
+using Microsoft.Extensions.Logging;
+using RaftKv.Audit;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Commands;
@@ -37,16 +39,22 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private readonly RequestRules _rules;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
-    private readonly CacheDeclarations _caches = new(TimeProvider.System);
+    private readonly DeclaredCachePrefixes _caches = new(TimeProvider.System);
     private readonly LeaderEvents _leaderEvents;
+    private readonly Func<StoreCopy> _beginCopy;
 
     private KeyValueStore(StoreParts parts, KeyValueStoreOptions options)
     {
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
+        _beginCopy = () => StoreCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
-            _node.ServeOperators(new OperatorService(this, BeginCopy, StoreLog.Of(options)).Serve);
+            _node.ServeOperators(new OperatorService(this, _beginCopy, options).Serve);
     }
+
+    /// <summary>Creates the audit trail of this member for an application's loggers.</summary>
+    internal AuditTrail CreateAuditTrail(ILoggerFactory? loggers) =>
+        new(loggers, () => $"{Diagnostics.ClusterId}/{Diagnostics.NameOf(Status.NodeId)}");
 
     /// <summary>Completes when the store is closed. If a fatal error stops the member, the task fails with that error.</summary>
     public Task Completion => _parts.Completion;
@@ -503,6 +511,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <remarks>
     /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. Once machine format 7 is active, the backup
     /// is compressed and holds only reachable data. You can still open it as a store's file: <see cref="Storage.Mvcc.MvccStore.Open"/> converts it.
+    /// The backup is encrypted if <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
@@ -512,12 +521,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(destination);
         await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
-        using StoreCopy copy = await Task.Run(BeginCopy, cancellationToken).ConfigureAwait(false);
+        using StoreCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
         long bytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
         return new BackupResult { Revision = copy.Revision, Bytes = bytes };
     }
-
-    private StoreCopy BeginCopy() => StoreCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine);
 
     /// <summary>Opens a snapshot of the whole store, for export to another system.</summary>
     /// <param name="serializable">
@@ -615,7 +622,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         try
         {
-            await DropOldValuesAsync(prefix, CacheDeclarations.Mark, token).InPlace();
+            await DropOldValuesAsync(prefix, DeclaredCachePrefixes.Mark, token).InPlace();
             _caches.Declared(prefix);
         }
         catch (RaftKvException upgrading) when (upgrading.Error == RaftKvError.FormatNotActive)

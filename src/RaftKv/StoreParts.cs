@@ -37,7 +37,8 @@ internal sealed class StoreParts
         WriteAdmission guard = new(machine, options.StoreBytesMax);
         Proposer = new StoreProposer(node, Rules, guard, options.RequestTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
-        History = new HistorySize(node, Reader, options);
+        HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
+        History = new HistorySize(node, Reader, policy, StoreLog.Of(options));
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupKeeper(node, machine, Reader, Records, new BackupSettings(options, backup));
@@ -53,11 +54,11 @@ internal sealed class StoreParts
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
-        MemberInspector inspector = new(node, machine, Reader, options, AddFacts, () => Backups?.Status);
+        MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         Objects = new ObjectHub(HostObjects());
         ObjectOperations = new ObjectOperations(Objects);
-        Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms);
+        Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
         node.ReceiveDatagrams(RouteDatagram);
         node.Opened = () =>
         {
@@ -143,6 +144,7 @@ internal sealed class StoreParts
                 Health = status.Health,
                 Conflict = Node.Member?.Conflict,
                 Fault = status.StopReason,
+                NodeStatus = status,
             };
         }
     }
@@ -183,7 +185,7 @@ internal sealed class StoreParts
     private async Task LimitHistoryOfObjectsAsync(long usedBytes)
     {
         await DropOldValuesAsync(KeyRange.Bytes(ObjectKeys.Root), ObjectValue.Transient, CancellationToken.None).InPlace();
-        if (History.BoundForObjects(usedBytes) is { } bound)
+        if (History.Policy.BoundForObjects(usedBytes) is { } bound)
             await Records.ChangeAsync([bound]).InPlace();
     }
 
@@ -199,10 +201,6 @@ internal sealed class StoreParts
 
     private void AddFacts(MemberFacts facts)
     {
-        KeyValueStoreStatus status = Status;
-        (facts.Revision, facts.CompactedRevision) = (status.Revision, status.CompactedRevision);
-        (facts.StoreBytes, facts.StoreBytesUsed) = (status.StoreBytes, status.StoreBytesUsed);
-        (facts.HistoryWarning, facts.Conflict) = (status.HistoryWarning, status.Conflict);
         (facts.Objects, facts.ObjectCount) = ObjectOperations.Describe();
         facts.Leases = HeldLeases?.Invoke(MemberInspector.ItemsMax) ?? [];
         if (Node.Member?.GetDiskStatus() is { } disk)

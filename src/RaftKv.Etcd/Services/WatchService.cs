@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Calls;
-using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
 using RaftKv.Etcd.Memory;
@@ -27,7 +26,7 @@ internal sealed class WatchService(
     {
         using WatchStream stream = new(
             store, headers, responseStream, new WatchMemory(memory, context), options.Value.RequestBytesMax + FragmentSlack,
-            request => Judge(request, context));
+            request => new WatchPermission(access, context, request));
         metrics.Watches.Add(stream.Look);
         try
         {
@@ -41,34 +40,19 @@ internal sealed class WatchService(
         }
     }
 
-    // Returns why the watch is denied, or null. A denied watch does not end its stream.
-    private string? Judge(WatchCreateRequest request, ServerCallContext context)
-    {
-        try
-        {
-            access.Require(context, Permission.Types.Type.Read, request.Key, request.RangeEnd);
-            return null;
-        }
-        catch (RpcException e)
-        {
-            // The format in which etcd's Go client prints errors.
-            return $"rpc error: code = {e.StatusCode} desc = {e.Status.Detail}";
-        }
-    }
-
     private static async Task ReadAsync(IAsyncStreamReader<WatchRequest> requests, WatchStream stream, CancellationToken cancellationToken)
     {
         while (await requests.MoveNext(cancellationToken).ConfigureAwait(false))
             await stream.HandleAsync(requests.Current, cancellationToken).ConfigureAwait(false);
         // A client that closes its request stream still receives events.
-        await Task.Delay(Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false);
+        await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(false);
     }
 
     // Sends periodic progress to RaftKv's client. It resumes an idle watch from the last reported revision, which could otherwise be compacted by
     // then. The client cannot request progress itself, because some etcd releases respond before they have sent all events.
     private async Task ReportAllAsync(WatchStream stream, ServerCallContext context, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval);
+        using PeriodicTimer timer = new(context.Header("raftkv-progress") is null ? Timeout.InfiniteTimeSpan : ProgressInterval, TimeProvider.System);
         for (long told = 0; await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false);)
         {
             long revision = store.Status.Revision;
@@ -80,7 +64,7 @@ internal sealed class WatchService(
 
     private async Task ReportAsync(WatchStream stream, CancellationToken cancellationToken)
     {
-        using PeriodicTimer timer = new(options.Value.WatchProgressInterval);
+        using PeriodicTimer timer = new(options.Value.WatchProgressInterval, TimeProvider.System);
         while (await timer.WaitForNextTickAsync(cancellationToken).ConfigureAwait(false))
             await stream.ReportEachAsync(cancellationToken).ConfigureAwait(false);
     }

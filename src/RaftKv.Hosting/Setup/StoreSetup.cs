@@ -88,6 +88,8 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             AttestationInterval = options.AttestationInterval,
             Backup = options.Backup is { } backup ? backup with { Folder = PlaceOrUrl(backup.Folder) } : null,
             Restore = options.Restore is { } restore ? restore with { Folder = PlaceOrUrl(restore.Folder) } : null,
+            BackupEncryptionKey = options.BackupEncryptionKey,
+            PreviousBackupEncryptionKey = options.PreviousBackupEncryptionKey,
             TimeProvider = options.TimeProvider,
             LeaseTimeProvider = options.LeaseTimeProvider,
             LoggerFactory = logs,
@@ -217,6 +219,11 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         if (missing.Length > 0)
         {
             _mistakes.Add($"{string.Join(" and ", missing)} is missing: TLS needs the certificate, its key and the trusted roots.");
+            return null;
+        }
+        if (files.Select(file => SecretFile.Mistake(Key(file.Name), file.Path, contentRoot)).OfType<string>().ToArray() is [_, ..] absent)
+        {
+            _mistakes.AddRange(absent);
             return null;
         }
         try

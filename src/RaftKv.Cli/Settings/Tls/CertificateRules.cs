@@ -45,13 +45,19 @@ internal sealed class CertificateRules
         }
     }
 
+    /// <inheritdoc cref="TlsPolicy.FindRevoked"/>
+    /// <exception cref="IOException">The revocation list cannot be read.</exception>
+    public string[] FindRevoked(IEnumerable<string> serials) =>
+        // RemoveEntry is .NET's only way to test for an entry.
+        ReadRevocations() is { } list ? [.. serials.Where(serial => list.RemoveEntry(Convert.FromHexString(serial)))] : [];
+
     private CertificateRevocationListBuilder? ReadRevocations()
     {
         if (_revocationsFile is null)
             return null;
         try
         {
-            byte[] list = File.ReadAllBytes(_revocationsFile);
+            byte[] list = File.ReadAllBytes(SecretFile.Require("The certificate revocation list", _revocationsFile));
             return list.AsSpan().IndexOf("-----BEGIN"u8) is >= 0 and var at
                 ? CertificateRevocationListBuilder.LoadPem(Encoding.ASCII.GetString(list.AsSpan(at)), out _)
                 : CertificateRevocationListBuilder.Load(list, out _);
@@ -62,12 +68,10 @@ internal sealed class CertificateRules
         }
     }
 
-    // RemoveEntry is .NET's only way to test for an entry. The root is skipped, because a CA's list covers only the certificates that it issued.
+    // The root is skipped, because a CA's list covers only the certificates that it issued.
     private string? Revoked(TlsPeer peer) =>
-        ReadRevocations() is { } list
-        && peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1))
-            .FirstOrDefault(shown => list.RemoveEntry(shown.SerialNumberBytes.Span)) is { } revoked
-            ? $"certificate serial {revoked.SerialNumber} revoked"
+        FindRevoked(peer.Certificates.Take(Math.Max(1, peer.Certificates.Count - 1)).Select(shown => shown.SerialNumber)) is [var serial, ..]
+            ? $"certificate serial {serial} revoked"
             : null;
 
     private string? NotAllowed(X509Certificate2 shown)

@@ -1,5 +1,4 @@
 using RaftKv.Storage.Disk;
-using RaftKv.Storage.Pages;
 
 namespace RaftKv.Storage.Mvcc;
 
@@ -11,16 +10,12 @@ internal static class StoreRebuild
     /// <param name="directory">The directory for the copy.</param>
     /// <param name="temporaryName">The name of the copy's file. An existing file is replaced.</param>
     /// <param name="progress">Called after each 256 KiB of data. It may throw to cancel the copy. May be null.</param>
-    /// <param name="formatMax">The copy's highest format version. It must not be below 4.</param>
     /// <exception cref="StorageCorruptException">A page of the source is damaged.</exception>
-    public static StoreRestore Begin(
-        MvccReadTransaction view, IStorageDirectory directory, string temporaryName, Action? progress = null, int formatMax = MetaPage.VersionMax)
+    public static StoreRestore Begin(MvccReadTransaction view, IStorageDirectory directory, string temporaryName, Action? progress = null)
     {
         VersionReader versions = view.Versions;
-        long[] marks = [.. versions.Marks];
-        marks[MetaPage.VersionMark] = Math.Min(marks[MetaPage.VersionMark], formatMax);
         DumpScan scan = new(versions);
-        using StoreBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, marks));
+        using StoreBuilder builder = new(directory, temporaryName, new DumpHeader(versions.Reader.File.PageSizeBytes, versions.Marks));
         for (DumpScan.Position? next = DumpScan.Start; next is not null; progress?.Invoke())
             builder.Add(scan.Read(next, out next));
         builder.Complete();

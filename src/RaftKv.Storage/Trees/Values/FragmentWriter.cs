@@ -9,7 +9,7 @@ namespace RaftKv.Storage.Trees;
 internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer, NodeBuilder builder, NodeSplitter splitter, NodeMerger merger)
 {
     private const int Tree = MetaPage.FragmentTree;
-    private const int EntryBytes = NodePage.SlotBytes + NodePage.LeafCellBytes + Fragments.KeyBytes;
+    public const int EntryBytes = NodePage.SlotBytes + NodePage.LeafCellBytes + Fragments.KeyBytes;
 
     // A value is not cut to put less than this into a leaf, because every read of it would need another page.
     private const int CutBytesMin = 32;
@@ -52,7 +52,7 @@ internal sealed unsafe class FragmentWriter(int pageSizeBytes, TreeWriter writer
     // The bytes of a leaf's entries without prefix compression. They fit a page whatever prefix its keys have later.
     private int BytesOf(NodePage leaf) => leaf.UsedBytes(pageSizeBytes) - NodePage.HeaderBytes + ((leaf.Count - 1) * leaf.PrefixLength);
 
-    private static bool HasRoom(int room, int bytes) => room >= EntryBytes + Math.Min(bytes, CutBytesMin);
+    public static bool HasRoom(int room, int bytes) => room >= EntryBytes + Math.Min(bytes, CutBytesMin);
 
     private NodePage LastLeaf(TreeTransaction transaction)
     {

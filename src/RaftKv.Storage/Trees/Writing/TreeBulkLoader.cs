@@ -42,15 +42,16 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
 
     /// <summary>
     /// Adds an entry whose key is greater than the last key. <paramref name="isRun"/> means that the value ends with a run reference.
+    /// <paramref name="beginsLeaf"/> closes the open leaf even if the entry would fit.
     /// </summary>
-    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun)
+    public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, bool isRun, bool beginsLeaf = false)
     {
         Invariant.Check(Count == 0 || key.SequenceCompareTo(LastKey) > 0);
         Span<byte> reference = stackalloc byte[RunReference.Bytes];
         ReadOnlySpan<byte> inline = Shorten(key, ref reference);
         int info = value.Length | (isRun ? NodePage.RunFlag : 0);
         BulkLevel leaf = Level(0);
-        if (!leaf.TryAdd(inline, reference, value, info))
+        if ((beginsLeaf && Count > 0) || !leaf.TryAdd(inline, reference, value, info))
         {
             Close(0);
             NextLeaf(key);
