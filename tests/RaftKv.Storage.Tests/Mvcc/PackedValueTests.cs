@@ -95,6 +95,27 @@ public class PackedValueTests
     }
 
     [Fact]
+    public void The_fragments_of_a_rebuilt_store_can_be_repacked()
+    {
+        const int keys = 300;
+        byte[] ValueOf(int number) => Value(number, 1000 + (7 * number));
+        var target = new SimulatedDisk(new SplittableRandom(2));
+        using (MvccStore source = Open(_disk))
+        {
+            Put(source, Enumerable.Range(0, keys), ValueOf);
+            using MvccReadTransaction view = source.BeginRead();
+            StoreRebuild.Begin(view, target.Root, "copy").Complete();
+        }
+        using MvccStore store = Open(target);
+        AssertValues(store, keys, ValueOf);
+
+        Put(store, Enumerable.Range(0, keys / 2).Select(number => 2 * number), ValueOf);
+        Compact(store);
+
+        AssertValues(store, keys, ValueOf);
+    }
+
+    [Fact]
     public void A_range_reads_values_that_are_many_times_the_size_of_the_cache()
     {
         byte[] ValueOf(int number) => Value(number, 50_000);

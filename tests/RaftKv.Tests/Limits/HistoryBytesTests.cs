@@ -71,7 +71,7 @@ public sealed class HistoryBytesTests
             LoggerFactory = log,
         });
         for (int i = 0; i < 70; i++)
-            await store.PutAsync("k"u8.ToArray(), new byte[Megabyte]);
+            await store.PutAsync("k"u8.ToArray(), Incompressible.Bytes(Megabyte));
 
         await Until.True(() => log.Lines.Any(line => line.Contains("HistoryBytesMax", StringComparison.Ordinal)), "it is logged");
         Assert.Contains("HistoryBytesMax", store.Status.HistoryWarning, StringComparison.Ordinal);

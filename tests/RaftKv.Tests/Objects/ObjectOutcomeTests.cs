@@ -192,7 +192,7 @@ public sealed class ObjectOutcomeTests
         await Assert.ThrowsAsync<RaftKvException>(async () =>
         {
             for (int i = 0; i < 32; i++)
-                await member.Store.PutAsync(new[] { (byte)'x', (byte)i }, new byte[1 << 20]);
+                await member.Store.PutAsync(new[] { (byte)'x', (byte)i }, Incompressible.Bytes(1 << 20));
         });
 
         Assert.Equal(1, Assert.Single(await ReadAsync(running)));

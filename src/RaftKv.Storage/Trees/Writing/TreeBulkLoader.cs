@@ -104,7 +104,8 @@ internal sealed unsafe class TreeBulkLoader : IDisposable
     {
         AddClosed(0);
         Span<byte> reference = stackalloc byte[RunReference.Bytes];
-        ReadOnlySpan<byte> separator = key[..(key.CommonPrefixLength(LastKey) + 1)];
+        // As in NodeSplitter, a shortened key could fall inside the last fragment of the closed leaf.
+        ReadOnlySpan<byte> separator = _tree == MetaPage.FragmentTree ? key : key[..(key.CommonPrefixLength(LastKey) + 1)];
         ReadOnlySpan<byte> inline = Shorten(separator, ref reference);
         _leafKey = (inline.ToArray(), reference.ToArray());
     }
