@@ -109,7 +109,7 @@ public static class StoreRecovery
     /// <remarks>
     /// If the call is interrupted, repeat it. The member cannot be opened until a call has completed. All acknowledged writes are available as soon
     /// as a quorum of the members is running. The member starts with the newest format. If <see cref="KeyValueStoreOptions.ActivatesFormats"/> is
-    /// off, it starts with machine format 6, in which values are not packed.
+    /// off, it starts with the format of RaftKv 0.2, in which values are not packed.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the disk
@@ -122,7 +122,7 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(fill);
         FormerLog? former = null;
         // The member starts with this format active. If formats are held back, it must be one that the previous release can read.
-        int format = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Sixth;
+        int format = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Fifth;
         FoundedGroup group = new(default, [], directory =>
         {
             using StoreLoad load = new(directory, format);
