@@ -22,7 +22,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
         while (MoveNext())
         {
             RevisionEntry change = RevisionEntry.Of(_changes);
-            if (!visit(_place.Revision, change.Kind, change.CopyKey(versions, ref _key)))
+            if (!visit(_place.Revision, change.Kind, change.CopyKey(versions.Reader, versions.Trees, ref _key)))
                 return;
         }
     }
@@ -47,7 +47,7 @@ internal sealed class ChangeWalk(VersionReader versions, long fromRevision)
     private long Bytes(VersionFinder finder)
     {
         RevisionEntry change = RevisionEntry.Of(_changes);
-        ReadOnlySpan<byte> key = change.CopyKey(versions, ref _key);
+        ReadOnlySpan<byte> key = change.CopyKey(versions.Reader, versions.Trees, ref _key);
         long cell = CellBytes + HistoryKey.SuffixBytes + key.Length;
         long bytes = (change.Kind == ChangeKind.Delete ? 2 * cell : cell) + change.ReplacedBytes.Length;
         if (change.IsCarrying)

@@ -73,11 +73,11 @@ internal readonly ref struct RevisionEntry
     public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsRun);
 
     /// <summary>Copies the key into a buffer, which grows as needed. For the plain form, this may begin a new access of the reader.</summary>
-    public ReadOnlySpan<byte> CopyKey(VersionReader versions, ref byte[] buffer)
+    public ReadOnlySpan<byte> CopyKey(PageReader reader, TreeRoot[] trees, ref byte[] buffer)
     {
         bool isRun = _isRun && !IsCarrying;
         int length = TreeValue.Length(_key, isRun);
-        TreeValue.Copy(versions.Reader, versions.Trees, _key, isRun, Scratch.Reserve(ref buffer, length));
+        TreeValue.Copy(reader, trees, _key, isRun, Scratch.Reserve(ref buffer, length));
         return buffer.AsSpan(0, length);
     }
 
