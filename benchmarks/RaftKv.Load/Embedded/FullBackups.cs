@@ -54,8 +54,8 @@ internal sealed class FullBackups : IMeasurement
     }
 
     /// <summary>
-    /// Restores the backup of <see cref="SaveAsync"/>, and returns the seconds until the first read. Runs with the libraries that this copy was loaded
-    /// with.
+    /// Restores the backup of <see cref="SaveAsync"/>, and returns the seconds until the first read. Runs with the libraries that this copy was
+    /// loaded with.
     /// </summary>
     public static async Task<double> RestoreAsync(string directory, int keys, bool isBySetting)
     {

@@ -15,7 +15,7 @@ internal sealed class StoreSnapshot(StoreExport export) : IMachineSnapshot, IVer
     public int Read(long offset, Span<byte> destination) => export.Read(offset, destination);
 
     // The store records what the check finds.
-    public void Verify() => export.Backup.FindDefects(progress: null);
+    public void Verify() => export.FindDefects(progress: null);
 
     public void Dispose() => export.Dispose();
 }

@@ -24,6 +24,10 @@ internal sealed class StoreExport(StoreBackup backup, bool isDump) : IDisposable
         return count;
     }
 
+    /// <summary>Verifies the pages that <see cref="Read"/> has copied unchecked. A dump has none.</summary>
+    /// <inheritdoc cref="StoreBackup.FindDefects"/>
+    public IReadOnlyList<string> FindDefects(Action? progress) => _dump is null ? backup.FindDefects(progress) : [];
+
     public void Dispose()
     {
         if (_hasEnded)

@@ -16,7 +16,10 @@ internal sealed class BlockWriter
     public const int CompressedBytesMax = 16 << 20;
 
     // Data that shrinks by less than this fraction is not worth decompressing.
-    private const int SavingDivisor = 32;
+    private const int SavingDivisor = 16;
+
+    private const int Probes = 4;
+    private const int ProbeBytes = 4 << 10;
 
     private byte[] _block = [];
 
@@ -30,7 +33,7 @@ internal sealed class BlockWriter
     {
         Span<byte> block = Scratch.Reserve(ref _block, HeaderBytes + plain.Length);
         Span<byte> stored = block.Slice(HeaderBytes, plain.Length);
-        int compressed = plain.Length > CompressedBytesMax ? 0 : Lz4BlockCodec.Instance.Compress(plain, stored[..^(1 + plain.Length / SavingDivisor)]);
+        int compressed = plain.Length <= CompressedBytesMax && MayShrink(plain, stored) ? Compress(plain, stored) : 0;
         if (compressed > 0)
             stored = stored[..compressed];
         else
@@ -40,5 +43,17 @@ internal sealed class BlockWriter
         BinaryPrimitives.WriteUInt32LittleEndian(block[8..], Crc32C.Compute(stored));
         BinaryPrimitives.WriteUInt32LittleEndian(block[12..], HeaderChecksum(block, offset));
         return _block.AsMemory(0, HeaderBytes + stored.Length);
+    }
+
+    private static int Compress(ReadOnlySpan<byte> plain, Span<byte> destination) =>
+        Lz4BlockCodec.Instance.Compress(plain, destination[..(plain.Length - 1 - plain.Length / SavingDivisor)]);
+
+    // Tries a few parts of a large block first. Keys between random values keep LZ4 from skipping ahead, so a futile attempt is slow.
+    private static bool MayShrink(ReadOnlySpan<byte> plain, Span<byte> scratch)
+    {
+        bool mayShrink = plain.Length < PlainBytesWanted;
+        for (int i = 0; i < Probes && !mayShrink; i++)
+            mayShrink = Compress(plain.Slice(i * (plain.Length - ProbeBytes) / (Probes - 1), ProbeBytes), scratch) > 0;
+        return mayShrink;
     }
 }

@@ -2,7 +2,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>What the entries of each tree look like. The store's readers trust their cells, so a dump's entries are validated on the way in.</summary>
+/// <summary>Validates the entries of a dump before they are stored, because the store's readers trust their cells.</summary>
 internal static class DumpEntryRules
 {
     private const int VersionNumbers = 5;
@@ -28,7 +28,8 @@ internal static class DumpEntryRules
     public static int CellBytesMax(in DumpEntry entry, int pageSizeBytes)
     {
         int room = TreeLimits.InlineValueBytesMax(pageSizeBytes, entry.Key.Length);
-        return entry.Tree == MvccTree.Keys ? Math.Min(room, TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKey.Length(entry.Key.Length))) : room;
+        int roomInHistory = TreeLimits.InlineValueBytesMax(pageSizeBytes, HistoryKey.Length(entry.Key.Length));
+        return entry.Tree == MvccTree.Keys ? Math.Min(room, roomInHistory) : room;
     }
 
     private static bool IsChange(in DumpEntry entry, out bool carriesVersion)

@@ -16,6 +16,7 @@ internal sealed class DumpScan(VersionReader versions)
     private readonly VersionFinder _finder = new(versions);
     private readonly ArrayBufferWriter<byte> _entries = new();
     private byte[] _key = [];
+    private byte[] _previousKey = [];
     private byte[] _userKey = [];
 
     /// <summary>Where a scan continues: at the first entry of the tree whose key is not below the given key.</summary>
@@ -23,7 +24,7 @@ internal sealed class DumpScan(VersionReader versions)
 
     public static Position Start { get; } = new(MvccTree.Keys, []);
 
-    /// <summary>Returns the entries for one block, which are valid until the next call. The last block ends with <see cref="DumpEntry.End"/>.</summary>
+    /// <summary>Returns the entries for one block, valid until the next call. The last block ends with <see cref="DumpEntry.End"/>.</summary>
     /// <param name="from">Where the block begins. The same position always gives the same bytes.</param>
     /// <param name="next">Where the next block begins, or null after the last block.</param>
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
@@ -54,11 +55,17 @@ internal sealed class DumpScan(VersionReader versions)
         Span<byte> compacted = stackalloc byte[HistoryKey.SuffixBytes];
         HistoryKey.WriteSuffix(compacted, versions.CompactedRevision, 0);
         bool skipsStart = _skipsCompacted && tree == MvccTree.Revisions && from.IsEmpty;
+        ReadOnlySpan<byte> previous = [];
         for (bool found = cursor.SeekAtLeast(skipsStart ? compacted : from); found; found = cursor.MoveNext())
         {
             versions.Reader.Pin();
             Span<byte> key = Scratch.Reserve(ref _key, cursor.KeyLength);
             key = key[..cursor.CopyKey(key)];
+            // Otherwise a defect of the source would be found only by a restore.
+            if (key.SequenceCompareTo(previous) <= 0)
+                throw versions.Reader.File.Corrupt(cursor.Entry(out _).Number, $"the keys of tree {tree} are out of order");
+            previous = key;
+            (_key, _previousKey) = (_previousKey, _key);
             if (_entries.WrittenCount >= BlockWriter.PlainBytesWanted)
                 return new Position(tree, key.ToArray());
             if (tree == MvccTree.Keys && waiting.Has(key))

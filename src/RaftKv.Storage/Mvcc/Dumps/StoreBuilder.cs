@@ -4,7 +4,7 @@ using RaftKv.Storage.Trees;
 
 namespace RaftKv.Storage.Mvcc;
 
-/// <summary>Writes a new store file from the entries of a <see cref="DumpScan"/>. Its pages are full, and contain nothing but those entries.</summary>
+/// <summary>Writes a new store file from the entries of a <see cref="DumpScan"/>. Its pages contain nothing but those entries.</summary>
 /// <remarks>The file is a valid store only after <see cref="Complete"/>, so the caller must give it a temporary name.</remarks>
 internal sealed class StoreBuilder : IDisposable
 {

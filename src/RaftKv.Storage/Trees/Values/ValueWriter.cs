@@ -22,7 +22,7 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
         packed = default;
         if (MetaPage.VersionOf(transaction.Marks) < MetaPage.PackingVersion || value.Length > ValueReference.CompressedBytesMax)
             return false;
-        int blockBytesMax = value.Length - (value.Length / SavedShareMin) - 1;
+        int blockBytesMax = RandomBytes.Resemble(value) ? 0 : value.Length - (value.Length / SavedShareMin) - 1;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.Length);
         try
         {

@@ -25,13 +25,13 @@ internal sealed class FullBackup
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
 
-    // Check the whole store now, because a restore might find the damage only after the good backups were deleted. The check follows the copy, so
+    // Check the copied pages now, because a restore might find the damage only after the good backups were deleted. The check follows the copy, so
     // that it also finds damage that occurred during the copy.
     public void Start() => Job.Start(() => Job.SaveAsync(Name, Pieces(), FindDefect), _export.Backup.Length);
 
     private string? FindDefect()
     {
-        IReadOnlyList<string> defects = Job.Read(() => _export.Backup.FindDefects(Job.Step));
+        IReadOnlyList<string> defects = Job.Read(() => _export.FindDefects(Job.Step));
         HasFoundDamage = defects.Count > 0;
         return HasFoundDamage ? $"this member's store is damaged: {defects[0]}" : null;
     }
