@@ -71,6 +71,6 @@ public sealed class CompressionTests : IAsyncDisposable
 
     private static byte[] Join(IEnumerable<ReadOnlyMemory<byte>> pieces) => [.. pieces.SelectMany(piece => piece.ToArray())];
 
-    private static Task FillAsync(KeyValueStore store, string prefix) =>
+    private static Task<long[]> FillAsync(KeyValueStore store, string prefix) =>
         Task.WhenAll(Enumerable.Range(0, Keys).Select(number => Site.PutAsync(store, prefix + number, Value)));
 }
