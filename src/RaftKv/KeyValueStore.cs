@@ -47,7 +47,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     {
         (_parts, _node, _machine, _rules, _reader, _proposer) = (parts, parts.Node, parts.Machine, parts.Rules, parts.Reader, parts.Proposer);
         _leaderEvents = new LeaderEvents(this);
-        _beginCopy = () => StoreCopy.Begin(_machine, _reader, options.ReadBackupKeys().Current);
+        _beginCopy = () => StoreCopy.Begin(_machine, _reader, _node.Status.ActiveFormat.Machine, options.ReadBackupKeys().Current);
         if (options.ServesOperators)
             _node.ServeOperators(new OperatorService(this, _beginCopy, options).Serve);
     }
@@ -509,8 +509,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The revision and the size of the backup.</returns>
     /// <remarks>
-    /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. It is encrypted if
-    /// <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set.
+    /// The backup begins with a checkpoint. Space that is freed during the backup is reclaimed after it. Once machine format 7 is active, the backup
+    /// is compressed and holds only reachable data. You can still open it as a store's file: <see cref="Storage.Mvcc.MvccStore.Open"/> converts it.
+    /// The backup is encrypted if <see cref="KeyValueStoreOptions.BackupEncryptionKey"/> is set.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.Busy"/>, the store was replaced by another member's snapshot during the backup. Take the backup again.
@@ -521,8 +522,8 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         ArgumentNullException.ThrowIfNull(destination);
         await FreshenAsync(new ReadOptions { Serializable = serializable }, cancellationToken).InPlace();
         using StoreCopy copy = await Task.Run(_beginCopy, cancellationToken).ConfigureAwait(false);
-        await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
-        return new BackupResult { Revision = copy.Revision, Bytes = copy.Length };
+        long bytes = await copy.WriteAsync(destination, cancellationToken).ConfigureAwait(false);
+        return new BackupResult { Revision = copy.Revision, Bytes = bytes };
     }
 
     /// <summary>Opens a snapshot of the whole store, for export to another system.</summary>

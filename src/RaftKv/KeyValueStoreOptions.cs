@@ -431,12 +431,12 @@ public sealed class KeyValueStoreOptions
         : TimeProvider;
 
     /// <summary>Creates the node's options from these options.</summary>
-    internal RaftNodeOptions ForNode() => SettingTable<KeyValueStoreOptions>.PassDown(this, new RaftNodeOptions
+    internal RaftNodeOptions ForNode(int formatMax = MachineFormat.Newest) => SettingTable<KeyValueStoreOptions>.PassDown(this, new RaftNodeOptions
     {
         PayloadBytesMax = RequestBytesMax,
         MemoryBytesMax = DivideMemory().NodeBytes,
         FormatMin = MachineFormat.First,
-        FormatMax = MachineFormat.Newest,
+        FormatMax = formatMax,
         TimeProvider = MemberTime,
     }, nameof(MemoryBytesMax), nameof(TimeProvider));
 

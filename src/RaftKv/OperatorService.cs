@@ -129,7 +129,7 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         if (!request.Serializable)
             Wait(store.ReadBarrierAsync(stopping));
         using StoreCopy copy = beginCopy();
-        Send(connection, new OperatorResponse { More = true, Count = copy.Length });
+        Send(connection, new OperatorResponse { More = true, Count = copy.FileBytes });
         byte[] message = new byte[1 + PageBytes];
         message[0] = OperatorResponse.PieceMark;
         foreach (ReadOnlyMemory<byte> piece in copy.Pieces(PageBytes))

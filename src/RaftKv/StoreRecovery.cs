@@ -1,4 +1,5 @@
 using RaftKv.Backups;
+using RaftKv.Commands;
 using RaftKv.Encryption;
 using RaftKv.Images;
 using RaftKv.Node;
@@ -107,7 +108,8 @@ public static class StoreRecovery
     /// </param>
     /// <remarks>
     /// If the call is interrupted, repeat it. The member cannot be opened until a call has completed. All acknowledged writes are available as soon
-    /// as a quorum of the members is running.
+    /// as a quorum of the members is running. The member starts with the newest format. If <see cref="KeyValueStoreOptions.ActivatesFormats"/> is
+    /// off, it starts with the format of RaftKv 0.2, in which values are not packed.
     /// </remarks>
     /// <exception cref="RaftKvException">
     /// With <see cref="RaftKvError.WrongDirectory"/>, the directory is not empty, and is unchanged. With <see cref="RaftKvError.Storage"/>, the disk
@@ -119,9 +121,11 @@ public static class StoreRecovery
         ArgumentNullException.ThrowIfNull(options);
         ArgumentNullException.ThrowIfNull(fill);
         FormerLog? former = null;
+        // The member starts with this format active. If formats are held back, it must be one that the previous release can read.
+        int format = options.ActivatesFormats ? MachineFormat.Newest : MachineFormat.Fifth;
         FoundedGroup group = new(default, [], directory =>
         {
-            using StoreLoad load = new(directory);
+            using StoreLoad load = new(directory, format);
             (LogPosition known, Term term) = fill(load);
             load.Complete();
             former = new FormerLog(term, load.Undecided);
@@ -131,13 +135,13 @@ public static class StoreRecovery
             Learners = learners,
             Follows = () => former!,
         };
-        ClusterRecovery.Found(options.ForNode(), [group]);
+        ClusterRecovery.Found(options.ForNode(format), [group]);
     }
 
     // The copy is verified as a whole before it becomes the store.
     private static void Copy(Stream backup, IStorageDirectory directory)
     {
-        using StoreRestore copy = StoreRestore.Begin(directory, length: 0);
+        using StoreImport copy = new(directory);
         byte[] piece = new byte[PieceBytes];
         long offset = 0;
         for (int read = backup.ReadAtLeast(piece, piece.Length, false); read > 0; read = backup.ReadAtLeast(piece, piece.Length, false))
@@ -150,10 +154,10 @@ public static class StoreRecovery
                     WriteOutcome.NotApplied)
                 { Error = RaftKvError.Storage };
             }
-            copy.Write(offset, piece.AsSpan(0, read));
+            copy.Write(piece.AsSpan(0, read));
             offset += read;
         }
-        copy.Complete();
+        copy.Verify().Complete();
     }
 
     private static LogPosition Applied(GroupId group, IStorageDirectory directory)

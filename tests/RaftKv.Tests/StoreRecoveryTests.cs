@@ -1,6 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
+using RaftKv.Commands;
 using RaftKv.Node;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -107,9 +109,7 @@ public sealed class StoreRecoveryTests
         byte[] sound = await BackupAsync(folder);
         KeyValueStoreOptions options = Alone(Path.Combine(folder.Path, "new"), "orders-2");
         byte[] damaged = [.. sound];
-        // A byte of each page, for some are free.
-        for (int page = 8192; page < sound.Length; page += 4096)
-            damaged[page + 2048] ^= 1;
+        damaged[sound.Length / 2] ^= 1;
         foreach (byte[] bytes in (byte[][])[damaged, sound[..(sound.Length / 2)], []])
         {
             using MemoryStream stream = new(bytes);
@@ -181,6 +181,8 @@ public sealed class StoreRecoveryTests
     {
         using MemoryStream backup = new();
         await using KeyValueStore store = await OpenAsync(Path.Combine(folder.Path, "old"), "orders");
+        // Until then a backup has free pages, whose damage does no harm.
+        await Until.True(() => store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Seventh, "the format is active");
         for (int i = 0; i < 30; i++)
             await store.PutAsync($"k{i % 10}", $"{i}", cancellationToken: Cancel);
         await store.BackupAsync(backup, cancellationToken: Cancel);

@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Encryption;
 using RaftKv.Storage.Mvcc;
 
@@ -10,48 +11,51 @@ internal sealed class StoreCopy : IDisposable
 
     private readonly StoreReader _reader;
     private readonly MvccStore _store;
-    private readonly StoreBackup _backup;
+    private readonly StoreExport _export;
     private readonly BackupKey? _key;
 
-    private StoreCopy(StoreReader reader, MvccStore store, BackupKey? key) =>
-        (_reader, _store, _backup, _key) = (reader, store, store.BeginBackup(), key);
+    private StoreCopy(StoreReader reader, MvccStore store, bool isDump, BackupKey? key) =>
+        (_reader, _store, _export, _key) = (reader, store, new StoreExport(store.BeginBackup(), isDump), key);
 
-    public long Revision => _backup.Revision;
+    public long Revision => _export.Backup.Revision;
 
-    public long Length => _key is null ? _backup.Length : EncryptedFormat.FileBytes(_backup.Length);
+    /// <summary>The size of the copy if it is the store's file. For a compressed copy, it is only an estimate.</summary>
+    public long FileBytes => _key is null ? _export.Backup.Length : EncryptedFormat.FileBytes(_export.Backup.Length);
 
     /// <summary>Takes a checkpoint, and opens it for copying.</summary>
-    public static StoreCopy Begin(KeyValueStateMachine machine, StoreReader reader, BackupKey? key) => reader.Use(store =>
+    public static StoreCopy Begin(KeyValueStateMachine machine, StoreReader reader, int activeFormat, BackupKey? key) => reader.Use(store =>
     {
         machine.Checkpoint();
-        return new StoreCopy(reader, store, key);
+        return new StoreCopy(reader, store, MachineFormat.CompressesCopies(activeFormat), key);
     });
 
     /// <summary>Returns the file in chunks of at most the given size, or of one encrypted part. Each is valid until the next is requested.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> Pieces(int pieceBytes) =>
         FileEncryptor.Encrypt(_key, EncryptedFormat.SingleFileName, PlainPieces(pieceBytes));
 
-    public async Task WriteAsync(Stream destination, CancellationToken cancellationToken)
+    /// <summary>Writes the copy, and returns its length.</summary>
+    public async Task<long> WriteAsync(Stream destination, CancellationToken cancellationToken)
     {
+        long length = 0;
         foreach (ReadOnlyMemory<byte> piece in Pieces(PieceBytes))
+        {
             await destination.WriteAsync(piece, cancellationToken).ConfigureAwait(false);
+            length += piece.Length;
+        }
+        return length;
     }
 
-    public void Dispose() => _backup.Dispose();
+    public void Dispose() => _export.Dispose();
 
     private IEnumerable<ReadOnlyMemory<byte>> PlainPieces(int pieceBytes)
     {
         byte[] buffer = new byte[pieceBytes];
-        for (long offset = 0; offset < _backup.Length; offset += pieceBytes)
-        {
-            Memory<byte> piece = buffer.AsMemory(0, (int)Math.Min(pieceBytes, _backup.Length - offset));
-            Read(offset, piece);
-            yield return piece;
-        }
+        for (long offset = 0; Read(offset, buffer) is > 0 and var count; offset += count)
+            yield return buffer.AsMemory(0, count);
     }
 
     // The store may be replaced or closed between two reads, so each read checks it.
-    private void Read(long offset, Memory<byte> piece) => _reader.Use(store =>
+    private int Read(long offset, Memory<byte> piece) => _reader.Use(store =>
     {
         if (store != _store)
         {
@@ -60,7 +64,6 @@ internal sealed class StoreCopy : IDisposable
                 Error = RaftKvError.Busy,
             };
         }
-        _backup.Read(offset, piece.Span);
-        return offset;
+        return _export.Read(offset, piece.Span);
     });
 }

@@ -26,8 +26,14 @@ internal static class MachineFormat
     /// <summary>The cluster's clock (<see cref="ClockRecord"/>), and deadlines of leases on that clock.</summary>
     public const int Sixth = 6;
 
+    /// <summary>Enables format 5 of the store's file, which packs and compresses values.</summary>
+    public const int Seventh = 7;
+
     /// <summary>The newest format that this build supports.</summary>
-    public const int Newest = Sixth;
+    public const int Newest = Seventh;
+
+    /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
+    public static bool CompressesCopies(int format) => format >= Seventh;
 
     /// <summary>
     /// The format of the store's file while a machine format is active. Every build that supports the machine format can read it, so a snapshot can
@@ -37,6 +43,7 @@ internal static class MachineFormat
     {
         First => 2,
         Second => 3,
-        _ => 4,
+        < Seventh => 4,
+        _ => 5,
     };
 }

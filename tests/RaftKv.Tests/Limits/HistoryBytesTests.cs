@@ -20,12 +20,13 @@ public sealed class HistoryBytesTests
     [InlineData(2, 200)]
     [InlineData(4, 200)]
     [InlineData(4, 5000)]
+    [InlineData(5, 5000)]
     public void The_measured_history_size_approximates_what_a_compaction_frees(int format, int valueBytes)
     {
         using MvccStore store = MvccStore.Open(new SimulatedDisk(new SplittableRandom(1)).Root, new MvccOptions());
         Write(store, batch => batch.RaiseFormat(format));
         for (int i = 0; i < 3000; i++)
-            Write(store, batch => batch.Put([1, (byte)(i % 10)], new byte[valueBytes]));
+            Write(store, batch => batch.Put([1, (byte)(i % 10)], Incompressible.Bytes(valueBytes)));
         long used = store.UsedBytes;
         long measured;
         using (MvccReadTransaction view = store.BeginRead())
@@ -47,7 +48,7 @@ public sealed class HistoryBytesTests
         for (int round = 0; round < 2; round++)
         {
             for (int i = 0; i < 100; i++)
-                world.Run(world.Store(leader).PutAsync("k"u8.ToArray(), new byte[ValueBytes]));
+                world.Run(world.Store(leader).PutAsync("k"u8.ToArray(), Incompressible.Bytes(ValueBytes)));
             world.Cluster.Run(3_000_000);
 
             KeyValueStoreStatus status = world.Store(leader).Status;
@@ -70,7 +71,7 @@ public sealed class HistoryBytesTests
             LoggerFactory = log,
         });
         for (int i = 0; i < 70; i++)
-            await store.PutAsync("k"u8.ToArray(), new byte[Megabyte]);
+            await store.PutAsync("k"u8.ToArray(), Incompressible.Bytes(Megabyte));
 
         await Until.True(() => log.Lines.Any(line => line.Contains("HistoryBytesMax", StringComparison.Ordinal)), "it is logged");
         Assert.Contains("HistoryBytesMax", store.Status.HistoryWarning, StringComparison.Ordinal);

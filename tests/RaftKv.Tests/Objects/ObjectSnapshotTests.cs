@@ -81,7 +81,7 @@ public sealed class ObjectSnapshotTests
         // A new store takes a few ticks to activate the format in which old values are dropped.
         await Until.True(() => member.Store.Objects.Node.Status.ActiveFormat.Machine >= MachineFormat.Fourth, "the format is active");
         using ReplicatedObject<Bank> bank = Open(member.Store);
-        string name = new('x', 100_000);
+        string name = Incompressible.Text(100_000);
         for (int i = 0; i < 60; i++)
         {
             await bank.ExecuteAsync(new Transfer("reserve", name, 1));
@@ -120,7 +120,7 @@ public sealed class ObjectSnapshotTests
         await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.ExecuteAsync(new Transfer("reserve", "a", 1));
-        byte[] value = new byte[1 << 20];
+        byte[] value = Incompressible.Bytes(1 << 20);
         for (int i = 0; i < 70; i++)
             await member.Store.PutAsync("k"u8.ToArray(), value);
 

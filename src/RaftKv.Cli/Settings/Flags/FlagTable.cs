@@ -114,6 +114,7 @@ internal static class FlagTable
     [
         new("enable-console", FlagKind.Switch, "false", "serve the web console at /console on the client port"),
         new("stated-version", FlagKind.Text, Etcd.EtcdApiOptions.EtcdVersion, "the etcd version to report to clients, such as 3.7.1"),
+        new("activate-formats", FlagKind.Switch, "true", "use a new data format as soon as all members support it; false keeps a rollback possible"),
         new("backup-encryption-key-file", FlagKind.Text, "", "a file with the key that encrypts backups, and decrypts them for a restore"),
         new("previous-backup-encryption-key-file", FlagKind.Text, "", "a file with the old key, while you rotate it"),
         .. OptionFlags<BackupOptions>.All,

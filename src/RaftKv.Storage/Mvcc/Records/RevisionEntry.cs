@@ -61,14 +61,23 @@ internal readonly ref struct RevisionEntry
 
     public static RevisionEntry Parse(ReadOnlySpan<byte> value, bool isRun) => new(value, isRun);
 
+    /// <summary>Whether bytes from an untrusted source are long enough for <see cref="Parse"/>.</summary>
+    public static bool IsWellFormed(ReadOnlySpan<byte> value) => value switch
+    {
+        [var form, ..] when (form & CarryingFlag) == 0 => true,
+        [_, <= 0x7F and var length, .. var rest] => length <= rest.Length,
+        [_, var low, var high, .. var rest] => ((low & 0x7F) | (high << 7)) <= rest.Length,
+        _ => false,
+    };
+
     public static RevisionEntry Of(TreeCursor revisions) => new(revisions.Value, revisions.IsRun);
 
-    /// <summary>Copies the key into a buffer, which grows as needed.</summary>
-    public ReadOnlySpan<byte> CopyKey(PageFile file, ref byte[] buffer)
+    /// <summary>Copies the key into a buffer, which grows as needed. For the plain form, this may begin a new access of the reader.</summary>
+    public ReadOnlySpan<byte> CopyKey(PageReader reader, TreeRoot[] trees, ref byte[] buffer)
     {
         bool isRun = _isRun && !IsCarrying;
         int length = TreeValue.Length(_key, isRun);
-        TreeValue.Copy(file, _key, isRun, Scratch.Reserve(ref buffer, length));
+        TreeValue.Copy(reader, trees, _key, isRun, Scratch.Reserve(ref buffer, length));
         return buffer.AsSpan(0, length);
     }
 
@@ -85,7 +94,7 @@ internal readonly ref struct RevisionEntry
         Span<byte> what = stackalloc byte[1 + (isRun ? RunReference.Bytes : key.Length)];
         what[0] = (byte)kind;
         if (isRun)
-            transaction.WriteRun(key).Write(what[1..]);
+            store.Writer.WriteValue(transaction, key).Write(what[1..]);
         else
             key.CopyTo(what[1..]);
         store.Writer.Put(transaction, MvccTree.Revisions, place, what, isRun);
