@@ -4,7 +4,7 @@ using RaftKv.Storage.Wal;
 namespace RaftKv.Samples.SqliteLog;
 
 /// <summary>A member's log in a SQLite database. The changes between two flushes are one transaction.</summary>
-public sealed class SqliteLogStore : ILogStore
+public sealed class SqliteLogStore : IErasableLogStore
 {
     /// <summary>The database's name in its directory.</summary>
     public const string FileName = "log.db";
@@ -69,6 +69,9 @@ public sealed class SqliteLogStore : ILogStore
             Command("COMMIT").ExecuteNonQuery();
         _isInTransaction = false;
     }
+
+    // VACUUM rewrites the database without its free space, and the checkpoint empties SQLite's own log.
+    public void EraseRemoved() => Command("VACUUM; PRAGMA wal_checkpoint(TRUNCATE);").ExecuteNonQuery();
 
     // Closing rolls an open transaction back.
     public void Dispose()

@@ -82,6 +82,7 @@ internal static class ToolCommands
         KeyCommands.Delete(output, new(variables)),
         ObjectCommands.Create(output, () => new(variables)),
         MaintenanceCommands.Compact(output, new(variables)),
+        EraseCommand.Create(output, new(variables)),
         MaintenanceCommands.Disarm(output, new(variables)),
         MaintenanceCommands.ActivateFormat(output, new(variables)),
         SnapshotCommands.Create(output, new(variables)),

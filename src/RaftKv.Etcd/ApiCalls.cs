@@ -55,6 +55,8 @@ internal static class ApiCalls
         calls.Add<DowngradeRequest, DowngradeResponse>(
             "/etcdserverpb.Maintenance/Downgrade", maintenance.Downgrade, "maintenance/downgrade");
         calls.Add<FactsRequest, FactsResponse>("/raftkv.Facts/Collect", maintenance.CollectFacts);
+        calls.Add<EraseRequest, ErasureResponse>("/raftkv.Erasures/Erase", maintenance.Erase);
+        calls.Add<ErasureStatusRequest, ErasureResponse>("/raftkv.Erasures/Status", maintenance.GetErasureStatus);
     }
 
     public static void AddLeases(CallTable calls, LeaseService leases)

@@ -461,6 +461,26 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
     /// <summary>
+    /// Removes everything that was deleted or overwritten before the call from the files of every member, while the cluster keeps serving. This
+    /// discards the whole history, as <see cref="CompactAsync"/> does, and deletes the files that were set aside as damaged.
+    /// </summary>
+    /// <param name="timeout">How long to wait for the members and the new full backup, which continue afterward. Default 10 minutes.</param>
+    /// <param name="cancellationToken">Cancels the wait. The erasure may still happen.</param>
+    /// <returns>The progress, when only absent or failing members are left or the timeout has passed.</returns>
+    /// <remarks>Each member needs free disk space for a copy of its store. Existing backups are not changed or deleted.</remarks>
+    /// <exception cref="RaftKvException">The erasure may not have started, or this member has stopped. It is safe to call again.</exception>
+    public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default)
+    {
+        TimeSpan patience = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout ?? Erasure.StoreErasure.DefaultTimeout;
+        ArgumentOutOfRangeException.ThrowIfLessThan(patience, TimeSpan.Zero, nameof(timeout));
+        return await _parts.Erasure.EraseAsync(patience, cancellationToken).InPlace();
+    }
+
+    /// <summary>Returns the progress of the cluster's last erasure, which any member may have started.</summary>
+    public async Task<ErasureStatus> GetErasureStatusAsync(CancellationToken cancellationToken = default) =>
+        await _parts.Erasure.GetStatusAsync(cancellationToken).InPlace();
+
+    /// <summary>
     /// Stops keeping the old values of certain keys in the history, which saves space for data such as a cache. The declaration is permanent, and
     /// applies to the whole cluster.
     /// </summary>

@@ -371,6 +371,9 @@ public sealed class KeyValueStoreOptions
 
     internal const int KeyBytesLimit = 32 * 1024;
 
+    /// <summary>Describes the copies of old data that the host keeps for a rollback. An erasure reports them, and does not delete them.</summary>
+    internal Func<IEnumerable<string>>? RollbackCopies { get; init; }
+
     /// <summary>Divides the memory budget among the components.</summary>
     internal StoreMemory DivideMemory()
     {

@@ -69,6 +69,10 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
             case OperatorRequest.Compact:
                 store.CompactAsync(request.Revision, stopping).AsTask().GetAwaiter().GetResult();
                 return new OperatorResponse();
+            case OperatorRequest.Erase:
+                return new OperatorResponse { Erasure = ErasureJson.Write(store.EraseAsync(TimeSpan.Zero, stopping).GetAwaiter().GetResult()) };
+            case OperatorRequest.ErasureStatus:
+                return new OperatorResponse { Erasure = ErasureJson.Write(store.GetErasureStatusAsync(stopping).GetAwaiter().GetResult()) };
             case OperatorRequest.Read:
                 return Read(request, connection, stopping);
             case OperatorRequest.Backup:

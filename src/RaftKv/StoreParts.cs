@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Diagnostics;
+using RaftKv.Erasure;
 using RaftKv.Housekeeping;
 using RaftKv.Leases;
 using RaftKv.Machine;
@@ -58,11 +59,15 @@ internal sealed class StoreParts
         Objects = new ObjectHub(HostObjects());
         ObjectOperations = new ObjectOperations(Objects);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms);
+        Erasure = new StoreErasure(Objects, machine, Backups, Diagnostics, options);
+        if (node.IsOpen)
+            Erasure.Start();
         node.ReceiveDatagrams(RouteDatagram);
         node.Opened = () =>
         {
             _metrics = new StoreMetrics(machine, Watches, () => Leases.Expired, () => Backups?.Status, options, node.Status.NodeId);
             Leases.Start();
+            Erasure.Start();
         };
         Completion = FollowNodeAsync();
         // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
@@ -103,6 +108,8 @@ internal sealed class StoreParts
     public ObjectOperations ObjectOperations { get; }
 
     public StoreOperations Operations { get; }
+
+    public StoreErasure Erasure { get; }
 
     /// <inheritdoc cref="KeyValueStore.Completion"/>
     public Task Completion { get; }
@@ -176,6 +183,7 @@ internal sealed class StoreParts
         KeepsOldValues = _options.Backup is not null,
         UntilOpenAsync = Node.DemandAsync,
         StoreBytesUsed = () => Machine.Store.UsedBytes,
+        ErasureRequested = () => Machine.Erasure.Pending,
         QuotaBytes = WriteAdmission.QuotaOf(_options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
@@ -244,6 +252,7 @@ internal sealed class StoreParts
         Machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
         Leases.Dispose();
         _keeper.Dispose();
+        Erasure.Stop();
         Backups?.Dispose();
         _metrics?.Dispose();
         await Machine.Readers.CloseAsync().InPlace();

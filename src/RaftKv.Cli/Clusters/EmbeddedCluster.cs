@@ -77,6 +77,12 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     public async Task CompactAsync(long revision, CancellationToken cancellationToken) =>
         await (await AnyAsync(cancellationToken).ConfigureAwait(false)).CompactAsync(revision, cancellationToken).ConfigureAwait(false);
 
+    public async Task<string> EraseAsync(CancellationToken cancellationToken) =>
+        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).EraseAsync(cancellationToken).ConfigureAwait(false);
+
+    public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
+        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).GetErasureStatusAsync(cancellationToken).ConfigureAwait(false);
+
     public async Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken)
     {
         RemoteMember member = await AnyAsync(cancellationToken).ConfigureAwait(false);

@@ -40,6 +40,12 @@ internal interface IOperatedCluster : IAsyncDisposable
 
     Task CompactAsync(long revision, CancellationToken cancellationToken);
 
+    /// <summary>Starts an erasure, and returns its progress as <see cref="ErasureJson"/>.</summary>
+    Task<string> EraseAsync(CancellationToken cancellationToken);
+
+    /// <summary>Returns the progress of the last erasure as <see cref="ErasureJson"/>.</summary>
+    Task<string> GetErasureStatusAsync(CancellationToken cancellationToken);
+
     /// <summary>Clears all alarms, and returns descriptions of those that were active.</summary>
     Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken);
 

@@ -90,6 +90,14 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     public Task CompactAsync(long revision, CancellationToken cancellationToken) =>
         WriteAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
 
+    /// <inheritdoc cref="IOperatedCluster.EraseAsync"/>
+    public async Task<string> EraseAsync(CancellationToken cancellationToken) =>
+        (await WriteAsync(new(OperatorRequest.Erase), cancellationToken).ConfigureAwait(false)).Erasure!;
+
+    /// <inheritdoc cref="IOperatedCluster.GetErasureStatusAsync"/>
+    public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
+        (await ReadAsync(new(OperatorRequest.ErasureStatus), cancellationToken).ConfigureAwait(false)).Erasure!;
+
     /// <summary>Downloads a backup, in the format of the member's <c>BackupAsync</c>.</summary>
     /// <param name="destination">The stream to write to. After an exception, its content is not a valid backup.</param>
     /// <param name="serializable">Whether to back up the member's local state. This works without a leader, but may be stale.</param>

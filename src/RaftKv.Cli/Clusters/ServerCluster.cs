@@ -14,6 +14,9 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
     private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan FactsPatience = TimeSpan.FromMinutes(1);
 
+    // The server first waits for the snapshots of objects, and for the backup of the latest changes.
+    private static readonly TimeSpan ErasePatience = TimeSpan.FromMinutes(2);
+
     // The clients for single members, by URL.
     private readonly Dictionary<string, RaftKvClient> _members = [];
     private RaftKvClient? _any;
@@ -99,6 +102,14 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
         Any.DeleteAsync(range, null, cancellationToken).AsTask();
 
     public Task CompactAsync(long revision, CancellationToken cancellationToken) => Any.CompactAsync(revision, cancellationToken).AsTask();
+
+    public async Task<string> EraseAsync(CancellationToken cancellationToken)
+    {
+        await using RaftKvClient patient = Connect(string.Join(',', named), ErasePatience);
+        return await patient.Administration.EraseAsync(cancellationToken).ConfigureAwait(false);
+    }
+
+    public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => Any.Administration.GetErasureStatusAsync(cancellationToken);
 
     public Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken) => Any.Administration.DisarmAsync(cancellationToken);
 

@@ -42,7 +42,7 @@ internal static class LogFolder
     /// <returns>The <c>--wal-dir</c> to use for serving the superseded store.</returns>
     public static string SetAside(string folder, string name)
     {
-        string aside = Path.Combine(Path.GetDirectoryName(folder)!, "superseded", name);
+        string aside = Path.Combine(Path.GetDirectoryName(folder)!, RollbackCopies.Superseded, name);
         PrivateFiles.CreateDirectory(aside);
         PrivateFiles.Move(folder, Path.Combine(aside, DataLayout.StoreName));
         return aside;

@@ -120,6 +120,7 @@ internal sealed class ServerSettings
     {
         DataDirectory = StoreDirectory,
         LogDirectory = Directories.LogFolder.ForStart(DataDirectory, LogDirectory),
+        RollbackCopies = () => Directories.RollbackCopies.Describe(DataDirectory, LogDirectory),
         ClusterId = identity.StoreName,
         NodeId = new NodeId(identity.NodeId),
         Listen = Peers.Listen[0],

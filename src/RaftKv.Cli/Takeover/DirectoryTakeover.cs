@@ -154,7 +154,7 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
     private void SetAside()
     {
         string time = TimeProvider.System.GetUtcNow().ToString("yyyyMMdd'T'HHmmss.fff'Z'", CultureInfo.InvariantCulture);
-        string aside = Path.Combine(_data, "superseded", time);
+        string aside = Path.Combine(_data, RollbackCopies.Superseded, time);
         PrivateFiles.CreateDirectory(DataLayout.Member(aside));
         PrivateFiles.Move(Store, DataLayout.InnerStore(aside));
         log.Warn("the files of etcd are newer than the store, which is set aside; remove it when it is not needed", ("set-aside", aside));

@@ -13,7 +13,7 @@ namespace RaftKv.Cli.Takeover;
 /// <summary><c>raftkv discard-etcd</c>: removes etcd's files after a takeover, once a rollback is no longer wanted.</summary>
 internal static class DiscardCommand
 {
-    private const string Segments = "????????????????-????????????????.wal";
+    private const string Segments = RollbackCopies.EtcdSegments;
 
     private const string LogRemains =
         "etcd's log was not found. Remove the files *.wal in its --wal-dir, so that no backup is restored next to them, and keep the folder raftkv.";

@@ -107,18 +107,20 @@ public sealed class ClusterAdministration
     public async Task<string> CollectFactsAsync(bool withHashes, CancellationToken cancellationToken = default)
     {
         FactsRequest request = new() { WithHashes = withHashes };
-        try
-        {
-            return (await _calls.RunAsync(
-                CallKind.LocalRead, attempt => attempt.At.Facts.CollectAsync(request, attempt.Options).ResponseAsync, cancellationToken)
-                .ConfigureAwait(false)).Json;
-        }
-        catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
-        {
-            string message = "The server is etcd or an older release of RaftKv, so it provides no diagnostic data.";
-            throw new RaftKvException(message, WriteOutcome.NotApplied, inner: e) { Error = RaftKvError.FormatNotSpoken };
-        }
+        return (await CallExtensionAsync(
+            CallKind.LocalRead, attempt => attempt.At.Facts.CollectAsync(request, attempt.Options).ResponseAsync, "provides no diagnostic data",
+            cancellationToken).ConfigureAwait(false)).Json;
     }
+
+    /// <summary>Starts an erasure, and returns its progress as JSON.</summary>
+    internal async Task<string> EraseAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(
+        CallKind.Write, static attempt => attempt.At.Erasures.EraseAsync(new(), attempt.Options).ResponseAsync, "cannot erase", cancellationToken)
+        .ConfigureAwait(false)).Json;
+
+    /// <summary>Returns the progress of the last erasure as JSON.</summary>
+    internal async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(
+        CallKind.Read, static attempt => attempt.At.Erasures.StatusAsync(new(), attempt.Options).ResponseAsync, "cannot erase", cancellationToken)
+        .ConfigureAwait(false)).Json;
 
     /// <summary>Clears all alarms. An alarm is raised again if its cause persists.</summary>
     /// <returns>A description of each alarm that was active.</returns>
@@ -233,4 +235,18 @@ public sealed class ClusterAdministration
     private async Task<AlarmResponse> AlarmAsync(AlarmRequest request, CancellationToken cancellationToken) => await _calls.RunAsync(
         CallKind.Repeatable, attempt => attempt.At.Maintenance.AlarmAsync(request, attempt.Options).ResponseAsync, cancellationToken)
         .ConfigureAwait(false);
+
+    // Makes a call that etcd's API does not have.
+    private async Task<T> CallExtensionAsync<T>(CallKind kind, Func<Attempt, Task<T>> call, string lack, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await _calls.RunAsync(kind, call, cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException e) when (e.InnerException is RpcException { StatusCode: StatusCode.Unimplemented })
+        {
+            string message = $"The server is etcd or an older release of RaftKv, so it {lack}.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, inner: e) { Error = RaftKvError.FormatNotSpoken };
+        }
+    }
 }

@@ -47,6 +47,7 @@ internal sealed class Connection : IDisposable
         Members = new Cluster.ClusterClient(invoker);
         Maintenance = new Etcd.Wire.Maintenance.MaintenanceClient(invoker);
         Facts = new Facts.FactsClient(invoker);
+        Erasures = new Erasures.ErasuresClient(invoker);
     }
 
     public string Address { get; }
@@ -69,6 +70,8 @@ internal sealed class Connection : IDisposable
     public Etcd.Wire.Maintenance.MaintenanceClient Maintenance { get; }
 
     public Facts.FactsClient Facts { get; }
+
+    public Erasures.ErasuresClient Erasures { get; }
 
     /// <summary>Whether the endpoint is in backoff after a failure. Other endpoints are then preferred.</summary>
     public bool IsResting => Volatile.Read(ref _restTicks) is > 0 and var ticks

@@ -9,6 +9,7 @@ using RaftKv.Etcd.Memory;
 using RaftKv.Etcd.Snapshots;
 using RaftKv.Etcd.Wire;
 using RaftKv.Node;
+using RaftKv.Operations;
 
 namespace RaftKv.Etcd.Services;
 
@@ -71,6 +72,12 @@ internal sealed class MaintenanceService(
 
     public async Task<FactsResponse> CollectFacts(FactsRequest request, ServerCallContext context) =>
         new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
+
+    public async Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) =>
+        new() { Json = ErasureJson.Write(await store.EraseAsync(TimeSpan.Zero, context.CancellationToken).ConfigureAwait(false)) };
+
+    public async Task<ErasureResponse> GetErasureStatus(ErasureStatusRequest request, ServerCallContext context) =>
+        new() { Json = ErasureJson.Write(await store.GetErasureStatusAsync(context.CancellationToken).ConfigureAwait(false)) };
 
     /// <summary>Does nothing, because the store reclaims space in the background.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>

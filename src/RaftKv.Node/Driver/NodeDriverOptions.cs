@@ -128,6 +128,9 @@ public sealed class NodeDriverOptions
     /// <summary>Whether the disk is short of space. The log is then released as soon as that is safe.</summary>
     internal Func<bool>? IsShortOfRoom { get; init; }
 
+    /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
+    internal Func<LogIndex>? ErasedThrough { get; init; }
+
     /// <summary>Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLow"/> are then kept for other members.</summary>
     internal Func<bool>? IsLowOnSpace { get; init; }
 

@@ -146,12 +146,7 @@ internal sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Deletes every file of a directory, durably.</summary>
-    public static void Empty(IStorageDirectory directory)
-    {
-        foreach (string name in directory.List())
-            directory.Delete(name);
-        directory.Flush();
-    }
+    public static void Empty(IStorageDirectory directory) => directory.DeleteAll(static _ => true);
 
     public void Dispose()
     {

@@ -18,6 +18,9 @@ internal sealed class DriverSource(
     /// <summary>The incarnation of the last driver created.</summary>
     public long Disk { get; private set; }
 
+    /// <inheritdoc cref="NodeDriverOptions.ErasedThrough"/>
+    public required Func<LogIndex> ErasedThrough { get; init; }
+
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
     public NodeDriver Open()
     {
@@ -61,6 +64,7 @@ internal sealed class DriverSource(
             ReleaseEntriesMin = options.ReleaseEntriesMin,
             StateDamage = () => machine.Damage,
             IsApplyHalted = () => machine.IsHalted,
+            ErasedThrough = ErasedThrough,
             IsLowOnSpace = () => host.Log.IsLowOnSpace,
             LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
             IsShortOfRoom = () => !host.Log.HasRoom || machine.Room is { IsShort: true },

@@ -51,7 +51,10 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadBudget, timer, Publisher, host.Scheduler, Post);
         _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
-        _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher);
+        LogEraser eraser = new(host, id, _log, store, _machine, ownsHost);
+        if (machine is IErasingMachine erasing)
+            erasing.Log = eraser;
+        _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher) { ErasedThrough = () => eraser.ReleaseThrough };
         _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)

@@ -100,6 +100,9 @@ internal sealed class HostParts : IObservedHost
 
     public WriteAheadLog Log { get; }
 
+    /// <summary>The data directory.</summary>
+    public IStorageDirectory Root => _directory.Root;
+
     /// <summary>This process's incarnation (<see cref="RaftOptions.Incarnation"/>).</summary>
     public long Incarnation { get; }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Pages;
 using RaftKv.Storage.Trees;
@@ -24,20 +25,16 @@ public sealed class MvccStore : IDisposable
 
     internal const int BlobNameBytesMax = 128;
 
-    private readonly TreeStore _store;
-    private readonly Housekeeper _housekeeper;
     private readonly MvccOptions _options;
+
+    // SwitchTo replaces the trees while readers run, so a reader must read this field only once.
+    private volatile TreeStore _store;
+    private Housekeeper _housekeeper;
 
     private MvccStore(TreeStore store, MvccOptions options)
     {
-        _store = store;
         _options = options;
-        Waiting = new BufferedVersions(store, options);
-        Writer = new VersionWriter(store, Waiting);
-        Eraser = new KeyEraser(store, Writer, Waiting);
-        Blobs = new BlobWriter(store);
-        _housekeeper = new Housekeeper(this, store, shrinksAtRest: options.WritesAhead);
-        Resting = new IdleShrinker(this, options.RestMilliseconds);
+        Attach(store);
     }
 
     /// <summary>The newest revision; 1 in a fresh store.</summary>
@@ -81,15 +78,21 @@ public sealed class MvccStore : IDisposable
     /// <summary>Native memory that pages take now, in bytes; <see cref="MvccOptions.CacheBytes"/> is the budget.</summary>
     public long MemoryBytes => _store.Cache.AllocatedBytes;
 
-    internal VersionWriter Writer { get; }
+    /// <summary>The revision before which <see cref="Tidy"/> has removed all compacted versions from the trees.</summary>
+    internal long SweptRevision => _store.Current.Marks[MvccMetaField.SweptRevision];
 
-    internal BufferedVersions Waiting { get; }
+    /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
+    internal long ErasedRevision => _store.Current.Marks[MvccMetaField.ErasedRevision];
 
-    internal KeyEraser Eraser { get; }
+    internal VersionWriter Writer { get; private set; }
 
-    internal BlobWriter Blobs { get; }
+    internal BufferedVersions Waiting { get; private set; }
 
-    internal IdleShrinker Resting { get; }
+    internal KeyEraser Eraser { get; private set; }
+
+    internal BlobWriter Blobs { get; private set; }
+
+    internal IdleShrinker Resting { get; private set; }
 
     internal TreeStore Trees => _store;
 
@@ -126,19 +129,20 @@ public sealed class MvccStore : IDisposable
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public bool TryGet(ReadOnlySpan<byte> key, out KeyValueEntry found)
     {
-        PageReader reader = _store.BeginLookup(out TreeState state);
+        TreeStore store = _store;
+        PageReader reader = store.BeginLookup(out TreeState state);
         try
         {
             reader.Pin();
             bool isRun = false;
             bool exists = BufferedVersion.TryGet(reader, state.Trees, key, out ReadOnlySpan<byte> value)
                 || TreeReader.TryGet(reader, state.Trees[MvccTree.Keys].Root, key, out value, out isRun);
-            found = exists ? KeyValueEntry.Copy(_store.File, key, VersionRecord.Parse(value, isRun)) : default;
+            found = exists ? KeyValueEntry.Copy(store.File, key, VersionRecord.Parse(value, isRun)) : default;
             return exists;
         }
         finally
         {
-            _store.EndRead(reader);
+            store.EndRead(reader);
         }
     }
 
@@ -203,6 +207,44 @@ public sealed class MvccStore : IDisposable
         _store.Dispose();
     }
 
+    /// <summary>Opens a store's file under another name than <see cref="FileName"/>.</summary>
+    internal static MvccStore OpenExisting(IStorageDirectory directory, string name, MvccOptions options) =>
+        new(TreeStore.OpenExisting(directory, name, options.CacheBytes, options.ReserveBytes, options.WritesAhead), options);
+
+    /// <summary>Sets <see cref="ErasedRevision"/> in a batch of its own.</summary>
+    internal void MarkErased(long revision)
+    {
+        using MvccWriteTransaction batch = BeginSlice();
+        batch.Transaction.Marks[MvccMetaField.ErasedRevision] = revision;
+        batch.Commit(Applied);
+    }
+
+    /// <summary>
+    /// Durably replaces the store's file with a closed file that has the same content. Readers continue meanwhile, but no batch or checkpoint may run.
+    /// </summary>
+    /// <returns>The old file. Dispose it when the reads that were beginning have their transactions, which keep it open until they end.</returns>
+    /// <exception cref="StorageFailedException">The store accepts no more writes, and must be reopened.</exception>
+    internal IDisposable SwitchTo(IStorageDirectory directory, string name)
+    {
+        TreeStore old = _store;
+        Resting.Dispose();
+        try
+        {
+            TemporaryFile.Commit(directory, name, FileName, replaces: true);
+            Attach(TreeStore.OpenExisting(directory, FileName, _options.CacheBytes, _options.ReserveBytes, _options.WritesAhead));
+            return old;
+        }
+        catch (Exception failure)
+        {
+            // The old file may have lost its name. A checkpoint there would let the log release entries that no file has.
+            Fail(failure.Message);
+            throw new StorageFailedException($"{FileName} could not be replaced with {name}: {failure.Message}", failure);
+        }
+    }
+
+    /// <summary>Makes all later batches and checkpoints throw <see cref="StorageFailedException"/>.</summary>
+    internal void Fail(string reason) => _store.Pages.Failure ??= reason;
+
     /// <summary>Begins a batch without throttling, for maintenance or as part of another operation.</summary>
     internal MvccWriteTransaction BeginSlice() => new(this, _store);
 
@@ -221,6 +263,18 @@ public sealed class MvccStore : IDisposable
             throw new ArgumentException($"A key has 1 to {KeyBytesMax} bytes, this one has {key.Length}.", nameof(key));
         if (value.Length > ValueBytesMax)
             throw new ArgumentException($"A value has at most {ValueBytesMax} bytes, this one has {value.Length}.", nameof(value));
+    }
+
+    [MemberNotNull(nameof(_store), nameof(_housekeeper), nameof(Waiting), nameof(Writer), nameof(Eraser), nameof(Blobs), nameof(Resting))]
+    private void Attach(TreeStore store)
+    {
+        Waiting = new BufferedVersions(store, _options);
+        Writer = new VersionWriter(store, Waiting);
+        Eraser = new KeyEraser(store, Writer, Waiting);
+        Blobs = new BlobWriter(store);
+        _housekeeper = new Housekeeper(this, store, shrinksAtRest: _options.WritesAhead);
+        Resting = new IdleShrinker(this, _options.RestMilliseconds);
+        _store = store;
     }
 
     private static StorePosition PositionOf(long[] marks) => new(marks[MvccMetaField.AppliedTerm], marks[MvccMetaField.AppliedIndex]);

@@ -32,4 +32,12 @@ internal interface ILogBackend : IDisposable
     void LookForRoom();
 
     IReadOnlyList<string> CopyDamaged();
+
+    IReadOnlyList<string> DeleteDamaged();
+
+    bool CanErase { get; }
+
+    void BeginErasure();
+
+    bool TryFinishErasure();
 }

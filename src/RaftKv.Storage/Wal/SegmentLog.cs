@@ -41,6 +41,8 @@ internal sealed class SegmentLog : ILogBackend
 
     public bool IsLowOnSpace => _files.IsLowOnSpace;
 
+    public bool CanErase => true;
+
     public static SegmentLog Open(IStorageDirectory directory, WalOptions options)
     {
         options.Validate();
@@ -141,6 +143,30 @@ internal sealed class SegmentLog : ILogBackend
 
     public IReadOnlyList<string> CopyDamaged() =>
         [.. Recovery.Damage.Select(damage => damage.File).Distinct().Select(_files.KeepCopy).OfType<string>()];
+
+    public IReadOnlyList<string> DeleteDamaged() => _files.DeleteDamaged();
+
+    public void BeginErasure()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        _writer.RequestNewFile();
+        Submit(Mark());
+    }
+
+    public bool TryFinishErasure()
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        // A release becomes durable with the next write, which also drops the segments that it has freed.
+        Submit(Mark());
+        long first = _files.FirstReusable;
+        lock (_state.Gate)
+        {
+            if (_state.FirstKept < first)
+                return false;
+        }
+        _files.DeleteOutside(first, long.MaxValue);
+        return true;
+    }
 
     // Writes a mark and closes the log. The mark distinguishes later damage to the last records from a torn write.
     public void Dispose()

@@ -177,6 +177,21 @@ public sealed class WriteAheadLog : IDisposable
     /// <exception cref="StorageException">A segment could not be copied; the log is as before.</exception>
     public IReadOnlyList<string> CopyDamaged() => _backend.CopyDamaged();
 
+    /// <summary>Durably deletes the damaged segments that were copied or set aside, and returns their paths.</summary>
+    internal IReadOnlyList<string> DeleteDamaged() => _backend.DeleteDamaged();
+
+    /// <summary>Whether <see cref="TryFinishErasure"/> removes any bytes. A custom store must be an <see cref="IErasableLogStore"/>.</summary>
+    internal bool CanErase => _backend.CanErase;
+
+    /// <summary>Continues the log in a new file, so that the bytes written so far can be deleted once their entries are released.</summary>
+    /// <exception cref="StorageException">See <see cref="Append"/>.</exception>
+    internal void BeginErasure() => _backend.BeginErasure();
+
+    /// <summary>Durably removes the bytes written before <see cref="BeginErasure"/>. Call it after releasing the entries among them.</summary>
+    /// <returns>False if a reader or another group still needs some of those bytes.</returns>
+    /// <exception cref="StorageException">See <see cref="Append"/>.</exception>
+    internal bool TryFinishErasure() => _backend.TryFinishErasure();
+
     /// <summary>
     /// Waits for the appends in flight, marks the end of the log, and closes the files. The mark distinguishes later damage to the last records from
     /// a torn write.

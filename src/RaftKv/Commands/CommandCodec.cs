@@ -45,6 +45,7 @@ internal static class CommandCodec
     private const byte PlaceBlobsTag = 14;
     private const byte LoadTag = 15;
     private const byte ReadClockTag = 16;
+    private const byte EraseTag = 17;
 
     private const byte KeepsValueFlag = 2;
     private const byte KeepsLeaseFlag = 4;
@@ -58,7 +59,8 @@ internal static class CommandCodec
         <= CompactTag => MachineFormat.First,
         <= PlaceBlobsTag => MachineFormat.Second,
         LoadTag => MachineFormat.Fourth,
-        _ => MachineFormat.Sixth,
+        ReadClockTag => MachineFormat.Sixth,
+        _ => MachineFormat.Seventh,
     };
 
     /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
@@ -119,11 +121,11 @@ internal static class CommandCodec
         return reader.Complete;
     }
 
-    /// <summary>Whether the bytes begin with the tag of a <see cref="CompactCommand"/>.</summary>
+    /// <summary>Whether the bytes begin with the tag of a command that may compact the history.</summary>
     public static bool IsCompaction(ReadOnlyMemory<byte> source, int format)
     {
         WireReader reader = new(source);
-        return ReadStart(ref reader, format, out _) == CompactTag;
+        return ReadStart(ref reader, format, out _) is CompactTag or EraseTag;
     }
 
     // Returns the command's tag, or the invalid tag 0 if the command's format is not active.
@@ -149,6 +151,7 @@ internal static class CommandCodec
         ReadLeasesTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader)),
         ReadClockTag => new ReadLeasesCommand(reader.Varint(long.MaxValue), ReadReadings(ref reader), ClockReading.Read(ref reader)),
         ChangeAlarmTag => ReadAlarm(ref reader),
+        EraseTag => ReadErasure(ref reader),
         PlaceBlobsTag => ReadBlobs(ref reader),
         LoadTag => new LoadCommand(reader.Bytes(), reader.Varint(long.MaxValue), reader.Bytes()),
         PutTag or PutWithTag or DeleteTag or TransactionTag when ReadOperation(ref reader, tag, 0) is { } operation =>
@@ -211,11 +214,10 @@ internal static class CommandCodec
                 read.Clock?.Write(writer);
                 break;
             case ChangeAlarmCommand alarm:
-                Tag(writer, ChangeAlarmTag);
-                writer.Byte((byte)alarm.Alarm.Kind);
-                writer.Varint(alarm.Alarm.Member.Value);
-                writer.Flag(alarm.Alarm.EndsByItself);
-                writer.Flag(alarm.IsOver);
+                WriteAlarm(writer, alarm);
+                break;
+            case EraseCommand erase:
+                WriteErasure(writer, erase);
                 break;
             case PlaceBlobsCommand place:
                 Tag(writer, PlaceBlobsTag);
@@ -256,6 +258,32 @@ internal static class CommandCodec
             blobs.Add(new PlacedBlob(name, reader.Bytes(), isDeletion));
         }
         return new PlaceBlobsCommand(blobs);
+    }
+
+    private static void WriteErasure(WireWriter writer, EraseCommand erase)
+    {
+        Tag(writer, EraseTag);
+        writer.Byte((byte)erase.Step);
+        writer.Varint(erase.Revision);
+        writer.Varint(erase.Member);
+        writer.Bytes(erase.Text.Span);
+    }
+
+    private static EraseCommand ReadErasure(ref WireReader reader)
+    {
+        ErasureStep step = (ErasureStep)reader.Byte();
+        if (step is < ErasureStep.Request or > ErasureStep.Done)
+            reader.Fail();
+        return new EraseCommand(step, reader.Varint(long.MaxValue), reader.Varint(long.MaxValue), reader.Bytes());
+    }
+
+    private static void WriteAlarm(WireWriter writer, ChangeAlarmCommand alarm)
+    {
+        Tag(writer, ChangeAlarmTag);
+        writer.Byte((byte)alarm.Alarm.Kind);
+        writer.Varint(alarm.Alarm.Member.Value);
+        writer.Flag(alarm.Alarm.EndsByItself);
+        writer.Flag(alarm.IsOver);
     }
 
     private static ChangeAlarmCommand ReadAlarm(ref WireReader reader)

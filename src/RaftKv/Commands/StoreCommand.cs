@@ -57,6 +57,22 @@ internal sealed class CompactCommand(long revision) : StoreCommand
     public long Revision => revision;
 }
 
+/// <summary>A step of an erasure.</summary>
+/// <param name="step">The step.</param>
+/// <param name="revision">The revision that <see cref="ErasureStep.Request"/> returned. Unused in that step.</param>
+/// <param name="member">The member that reports, or 0.</param>
+/// <param name="text">The step's text in UTF-8.</param>
+internal sealed class EraseCommand(ErasureStep step, long revision = 0, long member = 0, ReadOnlyMemory<byte> text = default) : StoreCommand
+{
+    public ErasureStep Step => step;
+
+    public long Revision => revision;
+
+    public long Member => member;
+
+    public ReadOnlyMemory<byte> Text => text;
+}
+
 /// <summary>Grants a lease.</summary>
 /// <param name="lease">The lease ID.</param>
 /// <param name="timeToLive">How long the lease lasts without a keep-alive, in milliseconds.</param>

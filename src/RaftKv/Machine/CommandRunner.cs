@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text;
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
@@ -49,6 +50,9 @@ internal sealed class CommandRunner
 
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool TouchesRecords { get; private set; }
+
+    /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
+    public ErasureRecord? Erasure { get; private set; }
 
     /// <summary>Runs a command. A command that is invalid in its entry's format changes nothing.</summary>
     /// <param name="entry">The command's log entry.</param>
@@ -136,6 +140,7 @@ internal sealed class CommandRunner
         ChangeRecordsCommand change => Take(change, entry.Position.Index.Value),
         ChangeAlarmCommand change => Take(change),
         PlaceBlobsCommand place => Take(place),
+        EraseCommand erase => Take(erase),
         LoadCommand load => BackupLoader.Take(_transaction, Leases, load, entry.Position.Index.Value) is not StoreStatus.Applied and var refusal
             ? _operations.Refuse(refusal, 0)
             : _operations.Done(null),
@@ -160,6 +165,31 @@ internal sealed class CommandRunner
                 _transaction.PutBlob(blob.Name.Span, blob.Value.Span);
         }
         Alarms.LookAgain();
+        return _operations.Done(null);
+    }
+
+    private StoreResult Take(EraseCommand erase)
+    {
+        if (erase.Revision > _transaction.Revision)
+            return _operations.Refuse(StoreStatus.FutureRevision, erase.Revision);
+        ErasureRecord last = ErasureRecord.Read(_transaction);
+        if (erase.Step == ErasureStep.Request)
+        {
+            _transaction.SkipRevisions(1);
+            (Erasure = last with { Requested = _transaction.Revision }).Write(_transaction);
+        }
+        else if (erase.Step == ErasureStep.Erase && erase.Revision > last.Revision)
+        {
+            // The history may be compacted further already, which is as good.
+            _ = _transaction.Compact(erase.Revision);
+            _sessions.DropPairs(_transaction);
+            ErasureReport.DeleteAll(_transaction);
+            (Erasure = last with { Revision = erase.Revision, Objects = Encoding.UTF8.GetString(erase.Text.Span) }).Write(_transaction);
+        }
+        else if (erase.Step != ErasureStep.Erase && erase.Revision == last.Revision)
+        {
+            ErasureReport.Write(_transaction, erase);
+        }
         return _operations.Done(null);
     }
 

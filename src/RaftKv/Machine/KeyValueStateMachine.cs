@@ -19,7 +19,7 @@ namespace RaftKv;
 /// returns an error; it never stops the member.
 /// </remarks>
 public sealed class KeyValueStateMachine
-    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IDisposable
+    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IErasingMachine, IDisposable
 {
     // Versions removed or pages moved in one round: well under a millisecond of work.
     private const int TidySteps = 64;
@@ -29,6 +29,9 @@ public sealed class KeyValueStateMachine
 
     // Held while a snapshot replaces the store, and by operations that use the store without entering the reader gate.
     private readonly Lock _replacing = new();
+
+    // Held while the store is written, so that an erasure can replace its file between two batches. Taken after _replacing.
+    private readonly Lock _writing = new();
     private volatile MvccStore? _store;
     private bool _isClosed;
     private volatile bool _isCheckpointing;
@@ -39,6 +42,7 @@ public sealed class KeyValueStateMachine
     private TransientValues[]? _transient;
     private volatile IReadOnlyList<StoreAlarm> _alarms = [];
     private volatile ClockRecord _clock = ClockRecord.None;
+    private volatile ErasureRecord _erasure = ErasureRecord.None;
     private readonly AnswerMemory _answers = new();
     private long _recordGeneration;
 
@@ -137,6 +141,20 @@ public sealed class KeyValueStateMachine
     /// <summary>The last applied reading of the cluster's clock.</summary>
     internal ClockRecord Clock => _clock;
 
+    /// <summary>The last applied state of the erasure.</summary>
+    internal ErasureRecord Erasure => _erasure;
+
+    /// <summary>Called after <see cref="Erasure"/> may have changed. It must only schedule work.</summary>
+    internal Action? ErasureChanged { get; set; }
+
+    /// <summary>Rewrites the store's file for an erasure. Null until the store is opened.</summary>
+    internal StoreRewriter? Rewriter { get; private set; }
+
+    /// <summary>The receiver of the last state transfer, if there was one.</summary>
+    internal StoreReceiver? Receiver { get; private set; }
+
+    ILogEraser? IErasingMachine.Log { get; set; }
+
     /// <summary>The active alarms.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
 
@@ -163,13 +181,33 @@ public sealed class KeyValueStateMachine
         ArgumentNullException.ThrowIfNull(directory);
         (_directory, _isClosed) = (directory, false);
         _store = OpenStore();
+        Rewriter = new StoreRewriter(this, _options);
         Signal.Publish(_store.Revision);
+    }
+
+    /// <summary>Opens a state machine on a copy of this one's store. Disposing it closes only that copy.</summary>
+    internal KeyValueStateMachine OpenCopy(string name, MvccOptions options)
+    {
+        KeyValueStateMachine copy = new(options) { SessionsMax = SessionsMax };
+        copy._store = copy.Load(MvccStore.OpenExisting(_directory!, name, options));
+        return copy;
+    }
+
+    /// <summary>Runs an action while no batch, checkpoint or installation runs. Readers continue.</summary>
+    internal void Exclusively(Action action)
+    {
+        lock (_replacing)
+        {
+            lock (_writing)
+                action();
+        }
     }
 
     /// <inheritdoc/>
     public void Apply(ReadOnlySpan<Command> commands, ICommandResults results)
     {
         ArgumentNullException.ThrowIfNull(results);
+        using Lock.Scope writing = _writing.EnterScope();
         int from = 0;
         for (int i = 0; i < commands.Length; i++)
         {
@@ -188,9 +226,9 @@ public sealed class KeyValueStateMachine
 
     bool IApplyHints.TakeObserved() => Readers.TakeEntered() | Signal.HasListeners;
 
-    // Other commands can touch any number of keys. During a checkpoint, a writer may be throttled.
-    bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) =>
-        !_isCheckpointing && FitsCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
+    // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
+    bool IApplyHints.IsQuick(ReadOnlyMemory<byte> command) => Rewriter is not { IsActive: true }
+        && !_isCheckpointing && FitsCache && !Store.TidyDue && CommandCodec.TryReadPut(command, MachineFormat.Newest, out _, out _, out _);
 
     // Applies the commands from an index on, in one transaction.
     private void ApplyFrom(ReadOnlySpan<Command> commands, int from, ICommandResults results)
@@ -198,6 +236,7 @@ public sealed class KeyValueStateMachine
         IReadOnlyList<LeaseChange> leases;
         IReadOnlyCollection<long>? detached;
         ClockRecord clockBefore = _clock;
+        ErasureRecord? erasure;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
@@ -230,8 +269,10 @@ public sealed class KeyValueStateMachine
                 Interlocked.Increment(ref _recordGeneration);
             (leases, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
             _alarms = runner.Alarms.Current;
+            (erasure, _erasure) = (runner.Erasure, runner.Erasure ?? _erasure);
             (_sessions, _transient, _sessionsOf) = (sessions, runner.Transient, Store);
         }
+        Rewriter?.Record(commands[from..]);
         Interlocked.Add(ref _commandBytes, bytes);
         if (leases.Count > 0 || _clock.Index != clockBefore.Index)
             LeasesChanged?.Invoke(leases);
@@ -240,6 +281,8 @@ public sealed class KeyValueStateMachine
         // Cleanup keeps pace with the writes that make it necessary.
         Tidy(Math.Max(TidySteps / 4, commands.Length - from));
         Signal.Publish(Store.Revision);
+        if (erasure is not null)
+            ErasureChanged?.Invoke();
     }
 
     /// <inheritdoc/>
@@ -270,7 +313,7 @@ public sealed class KeyValueStateMachine
     }
 
     /// <inheritdoc/>
-    public IMachineReceiver BeginReceive() => new StoreReceiver(this, _directory!);
+    public IMachineReceiver BeginReceive() => Receiver = new StoreReceiver(this, _directory!);
 
     /// <inheritdoc/>
     public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSlice.Open(this, from, format);
@@ -279,7 +322,11 @@ public sealed class KeyValueStateMachine
     public bool Idle() => Tidy(TidySteps);
 
     /// <inheritdoc/>
-    public bool KeepHeadroom() => Store.KeepHeadroom();
+    public bool KeepHeadroom()
+    {
+        lock (_writing)
+            return Store.KeepHeadroom();
+    }
 
     /// <inheritdoc/>
     public void MakeRoom() => Store.ShrinkAgain();
@@ -312,6 +359,7 @@ public sealed class KeyValueStateMachine
     public void Dispose()
     {
         _isClosed = true;
+        Rewriter?.Dispose();
         _store?.Dispose();
         _directory?.Dispose();
     }
@@ -336,16 +384,18 @@ public sealed class KeyValueStateMachine
             Readers.Resume();
         }
         Signal.Restart(Store.Revision);
+        ErasureChanged?.Invoke();
     }
 
-    private MvccStore OpenStore()
+    private MvccStore OpenStore() => Load(MvccStore.Open(_directory!, _options));
+
+    private MvccStore Load(MvccStore store)
     {
-        MvccStore store = MvccStore.Open(_directory!, _options);
         try
         {
             _alarms = StoredAlarms.ReadAll(store);
             using MvccReadTransaction view = store.BeginRead();
-            _clock = ClockRecord.Read(view);
+            (_clock, _erasure) = (ClockRecord.Read(view), ErasureRecord.Read(view));
             return store;
         }
         catch
@@ -360,7 +410,8 @@ public sealed class KeyValueStateMachine
     {
         try
         {
-            return Store.Tidy(steps);
+            lock (_writing)
+                return Store.Tidy(steps);
         }
         catch (StorageFullException)
         {

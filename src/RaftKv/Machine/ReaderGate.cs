@@ -6,6 +6,7 @@ internal sealed class ReaderGate
     private readonly object _gate = new();
     private readonly TaskCompletionSource _left = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readers;
+    private long _emptied;
     private bool _wasEntered;
     private bool _paused;
     private bool _closed;
@@ -34,11 +35,21 @@ internal sealed class ReaderGate
         {
             if (--_readers > 0)
                 return;
+            _emptied++;
             if (_paused)
                 Monitor.PulseAll(_gate);
             if (_closed)
                 _left.TrySetResult();
         }
+    }
+
+    /// <summary>Returns a test for whether the current readers have left. It passes once the gate has been empty, and blocks no reader.</summary>
+    public Func<bool> WatchDeparture()
+    {
+        long awaited;
+        lock (_gate)
+            awaited = _readers == 0 ? _emptied : _emptied + 1;
+        return () => Volatile.Read(ref _emptied) >= awaited;
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>

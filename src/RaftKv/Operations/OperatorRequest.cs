@@ -12,6 +12,8 @@ internal sealed record OperatorRequest(string Operation)
     public const string Put = "put";
     public const string Delete = "delete";
     public const string Compact = "compact";
+    public const string Erase = "erase";
+    public const string ErasureStatus = "erasure-status";
     public const string Backup = "backup";
     public const string Diagnose = "diagnose";
     public const string ObjectState = "object-state";

@@ -25,6 +25,9 @@ internal sealed record OperatorResponse
     /// <summary>The members' diagnostic data, as JSON.</summary>
     public string? Facts { get; init; }
 
+    /// <summary>The progress of an erasure, as JSON.</summary>
+    public string? Erasure { get; init; }
+
     public long Revision { get; init; }
 
     /// <summary>The number of keys that were counted or deleted, or the size of a backup in bytes.</summary>

@@ -17,6 +17,7 @@ internal sealed class LogRetention
     private readonly LogBytes _bytesWhenLow;
     private readonly long _keptWhenLow;
     private readonly Func<bool>? _isLowOnSpace;
+    private readonly Func<LogIndex>? _erasedThrough;
 
     // One index for every ReleaseBytesMin bytes of unreleased entries.
     private readonly Queue<LogIndex> _marks = [];
@@ -45,6 +46,7 @@ internal sealed class LogRetention
         _released = start.Base.Index;
         _bytes = new LogBytes(start.Applied, options.LogBytesKeptMax);
         (_isLowOnSpace, _keptWhenLow) = (options.IsLowOnSpace, options.LogBytesKeptWhenLow);
+        _erasedThrough = options.ErasedThrough;
         _bytesWhenLow = new LogBytes(start.Applied, Math.Min(options.LogBytesKeptMax, _keptWhenLow));
         Transfers = new OutgoingTransfers(options);
         Follow(start.Configuration);
@@ -140,11 +142,13 @@ internal sealed class LogRetention
         bool keepsNothing = nowTick - _hadRoomAt > _shortTicksMax;
         bool isLow = isShort || _isLowOnSpace?.Invoke() == true;
         LogIndex keptFrom = !_givesState ? LogIndex.Zero : keepsNothing ? through : isLow ? _bytesWhenLow.First : _bytes.First;
+        LogIndex erased = _erasedThrough?.Invoke() ?? LogIndex.Zero;
+        keptFrom = LogIndex.Max(keptFrom, erased);
         foreach (LogIndex peer in _peersApplied.Values)
             through = LogIndex.Min(through, LogIndex.Max(peer, keptFrom));
         through = Transfers.Limit(through, spareBytes: keepsNothing ? ReleaseBytesMin : isLow ? _keptWhenLow : null, nowTick);
         bool isLarge = _marks.TryPeek(out LogIndex mark) && mark <= through;
-        if (through.Value - _released.Value < (isLow || isLarge ? 1 : _entriesMin))
+        if (through.Value - _released.Value < (isLow || isLarge || _released < erased ? 1 : _entriesMin))
             return null;
         _isReleasing = true;
         return through;

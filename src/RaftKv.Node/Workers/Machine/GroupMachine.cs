@@ -82,6 +82,9 @@ internal sealed class GroupMachine
             Room.MakeRoom();
     }
 
+    /// <inheritdoc cref="ApplyQueue.CheckpointAsync"/>
+    public Task CheckpointAsync() => _queue.CheckpointAsync();
+
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
     public async Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast)
     {

@@ -28,4 +28,7 @@ internal static class MvccMetaField
 
     /// <summary>The generation that receives new waiting versions; see <see cref="BufferedVersions"/>.</summary>
     public const int Generation = 11;
+
+    /// <summary>The file holds no bytes of what was deleted or overwritten before this revision.</summary>
+    public const int ErasedRevision = 13;
 }

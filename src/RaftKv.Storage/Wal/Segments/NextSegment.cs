@@ -62,11 +62,15 @@ internal sealed class NextSegment(SegmentFiles files, long identity) : IDisposab
     /// <summary>Puts back a segment that was taken, if switching to it failed.</summary>
     public void Return(Segment segment) => _ready = segment;
 
-    public void Dispose()
+    /// <summary>Closes the prepared segment, if there is one. Its file stays.</summary>
+    public void Discard()
     {
         Wait();
         _ready?.Dispose();
+        _ready = null;
     }
+
+    public void Dispose() => Discard();
 
     private void Wait()
     {

@@ -19,6 +19,23 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
     /// <inheritdoc cref="WriteAheadLog.IsLowOnSpace"/>
     public bool IsLowOnSpace => _isLowOnSpace;
 
+    /// <summary>The files of earlier segments are deleted when they are released, instead of being reused.</summary>
+    public long FirstReusable { get; private set; }
+
+    /// <summary>Forgets the spare files, and keeps no segment up to the given one as a spare.</summary>
+    public void StopReusing(long through)
+    {
+        lock (_gate)
+        {
+            FirstReusable = through + 1;
+            _spares.Clear();
+        }
+    }
+
+    /// <summary>Durably deletes the segment files outside an inclusive range. They must be closed, and must not be spares.</summary>
+    public void DeleteOutside(long first, long last) =>
+        directory.DeleteAll(name => SegmentHeader.TryParseFileName(name, out long sequence) && (sequence < first || sequence > last));
+
     /// <summary>Marks a damaged file to be deleted instead of reused, because the device may have caused the damage.</summary>
     public void Distrust(string name)
     {
@@ -26,13 +43,13 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
             _distrusted.Add(name);
     }
 
-    /// <summary>Keeps an unneeded file for reuse as a segment. It deletes the file if it was damaged, or if there are enough spares.</summary>
+    /// <summary>Keeps an unneeded file for reuse as a segment. It deletes a damaged, erased or surplus file.</summary>
     public void AddSpare(string name)
     {
         bool isTrusted;
         lock (_gate)
         {
-            isTrusted = !_distrusted.Remove(name);
+            isTrusted = !_distrusted.Remove(name) && string.CompareOrdinal(name, SegmentHeader.FileName(FirstReusable)) >= 0;
             if (isTrusted && _spares.Count < options.SpareSegmentsMax)
             {
                 _spares.Add(name);
@@ -115,6 +132,9 @@ internal sealed class SegmentFiles(IStorageDirectory directory, WalOptions optio
         TemporaryFile.Commit(directory, unfinished, copyName, replaces: false);
         return copyName;
     }
+
+    /// <inheritdoc cref="WriteAheadLog.DeleteDamaged"/>
+    public IReadOnlyList<string> DeleteDamaged() => directory.DeleteAll(static name => name.Contains(CopySuffix, StringComparison.Ordinal));
 
     public static long DrawIdentity()
     {

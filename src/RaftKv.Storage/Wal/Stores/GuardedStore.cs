@@ -14,6 +14,8 @@ internal sealed class GuardedStore(ILogStore store)
     /// <summary>The store's name in error messages.</summary>
     public string Name { get; } = store.GetType().Name;
 
+    public bool CanErase => store is IErasableLogStore;
+
     /// <summary>Counts flushes from now on, both in the store and in a mark outside it.</summary>
     /// <returns>How many of the flushes in the mark the store has lost.</returns>
     public long CountFlushes(FlushMark mark)
@@ -56,6 +58,12 @@ internal sealed class GuardedStore(ILogStore store)
     public void Truncate(long group, long first) => Call(nameof(store.Truncate), () => store.Truncate(group, first));
 
     public void Release(long group, long last) => Call(nameof(store.Release), () => store.Release(group, last));
+
+    public void EraseRemoved()
+    {
+        if (store is IErasableLogStore erasable)
+            Call(nameof(erasable.EraseRemoved), erasable.EraseRemoved);
+    }
 
     public void WriteHardState(long group, byte[] record) => Call(nameof(store.WriteHardState), () => store.WriteHardState(group, record));
 

@@ -31,6 +31,8 @@ internal sealed class StoredLog : ILogBackend
 
     public bool IsLowOnSpace => false;
 
+    public bool CanErase => _store.CanErase;
+
     private FlushMark? Mark { get; init; }
 
     public static StoredLog? OpenExisting(ILogStore given, IStorageDirectory? markDirectory)
@@ -114,6 +116,21 @@ internal sealed class StoredLog : ILogBackend
     public void LookForRoom() => ObjectDisposedException.ThrowIf(_disposed, this);
 
     public IReadOnlyList<string> CopyDamaged() => [];
+
+    public IReadOnlyList<string> DeleteDamaged() => [];
+
+    // A store erases all removed entries at once, so there is nothing to prepare.
+    public void BeginErasure() => ObjectDisposedException.ThrowIf(_disposed, this);
+
+    public bool TryFinishErasure()
+    {
+        lock (_gate)
+        {
+            ObjectDisposedException.ThrowIf(_disposed, this);
+            _store.EraseRemoved();
+            return true;
+        }
+    }
 
     public void Dispose()
     {

@@ -21,6 +21,9 @@ internal sealed class LogState(RecoveredLog recovered)
     /// <summary>The oldest segment needed, as recorded in the log. Older segments stay while readers have them pinned.</summary>
     public long OldestWritten { get; private set; } = recovered.Oldest;
 
+    /// <summary>The oldest segment that recovery or a reader needs.</summary>
+    public long FirstKept => Math.Min(OldestWritten, Segments[0].Header.Sequence);
+
     public GroupLog Group(long number)
     {
         if (!Groups.TryGetValue(number, out GroupLog? group))

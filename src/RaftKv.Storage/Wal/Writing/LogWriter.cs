@@ -20,6 +20,7 @@ internal sealed class LogWriter : IDisposable
     private readonly List<int> _batchEnds = [];
     private byte[] _buffer = [];
     private StorageFailedException? _failure;
+    private volatile bool _wantsNewFile;
 
     public LogWriter(LogState state, RecoveredLog recovered, WalOptions options)
     {
@@ -62,6 +63,9 @@ internal sealed class LogWriter : IDisposable
             throw;
         }
     }
+
+    /// <summary>Makes the next write begin a segment in a newly created file. The request is dropped if that write fails. Thread-safe.</summary>
+    public void RequestNewFile() => _wantsNewFile = true;
 
     public void Dispose() => _next.Dispose();
 
@@ -114,6 +118,8 @@ internal sealed class LogWriter : IDisposable
         long size = news.Batch.EncodedBytes;
         foreach (WalBatch batch in _batches)
             size += batch.EncodedBytes;
+        if (_wantsNewFile)
+            MoveToNewFile(size);
         if (!_tail.IsStarted && size + StartBlock().EncodedBytes > _tail.Room)
             WriteAlone(StartBlock());
         if (_tail.IsStarted && size > _tail.Room)
@@ -205,6 +211,22 @@ internal sealed class LogWriter : IDisposable
 
         lock (_state.Gate)
             _state.Enter(next);
+    }
+
+    // A spare file keeps the records of its earlier use behind the new ones, and the prepared segment may be such a file.
+    private void MoveToNewFile(long size)
+    {
+        _wantsNewFile = false;
+        if (!_tail.IsStarted)
+            WriteAlone(StartBlock());
+        long current = _tail.Segment.Header.Sequence;
+        long first;
+        lock (_state.Gate)
+            first = _state.FirstKept;
+        _next.Discard();
+        _files.StopReusing(current);
+        _files.DeleteOutside(first, current);
+        MoveToNextSegment(size + StartBlock().EncodedBytes);
     }
 
     private WalBatch StartBlock()

@@ -54,6 +54,12 @@ internal sealed record BackupState
     /// <inheritdoc cref="HistoryReplacement.SharedRevision"/>
     public long SharedRevision { get; init; }
 
+    /// <summary>The newest full backup holds nothing that was deleted or overwritten before this revision.</summary>
+    public long Erased { get; init; }
+
+    /// <summary>The last <see cref="Generation"/> whose full backup is older than the erasure at <see cref="Erased"/>.</summary>
+    public long UnerasedGeneration { get; init; }
+
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
     public static BackupState Read(MvccReadTransaction view) => view.GetBlob(Blob.Span) is { } blob ? Decode(blob) : new BackupState();
 
@@ -87,6 +93,8 @@ internal sealed record BackupState
                 SharedRevision = reader.Varint(long.MaxValue),
             };
         }
+        if (!reader.Complete)
+            state = state with { Erased = reader.Varint(long.MaxValue), UnerasedGeneration = reader.Varint(BackupName.IdMask) };
         return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
 
@@ -107,6 +115,8 @@ internal sealed record BackupState
         writer.Varint(FullAge.Ticks);
         writer.Fixed((long)Origin);
         writer.Varint(SharedRevision);
+        writer.Varint(Erased);
+        writer.Varint(UnerasedGeneration);
     });
 
     private static string Text(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);

@@ -79,6 +79,30 @@ internal sealed class BackupKeeper : IDisposable
         }
     }
 
+    /// <inheritdoc cref="BackupOptions.Timeout"/>
+    public TimeSpan Timeout => _settings.Timeout;
+
+    /// <summary>Makes a round due now, if this member is the leader.</summary>
+    public void Hurry()
+    {
+        lock (_lock)
+            _isWanted = true;
+    }
+
+    /// <summary>Whether a compaction up to a revision has no reason to wait: the revision is saved, or the backups are failing.</summary>
+    public bool IsPast(long revision) => ReadState() is var state && (state.Last?.Revision >= revision || state.Failure is not null);
+
+    /// <summary>Describes what the erasure at a revision means for the backups.</summary>
+    public BackupErasure Describe(BackupState state, long erasure)
+    {
+        bool isSaved = erasure > 0 && state.Erased >= erasure;
+        // The retention drops the older files once it has Keep newer scheduled backups.
+        long missing = _settings.Keep - (state.Generation - state.UnerasedGeneration);
+        double ticks = _settings.Now.UtcTicks + ((double)missing * _settings.FullInterval.Ticks) - state.FullAge.Ticks;
+        DateTimeOffset pruned = new((long)Math.Clamp(ticks, 0, DateTimeOffset.MaxValue.UtcTicks - TimeSpan.TicksPerDay), TimeSpan.Zero);
+        return new BackupErasure { IsSaved = isSaved, Failure = state.Failure, OlderPrunedAt = isSaved ? pruned : null };
+    }
+
     /// <summary>
     /// Returns the revision up to which a due compaction may proceed. Revisions that are not backed up yet are kept, unless the backup fails or times
     /// out.

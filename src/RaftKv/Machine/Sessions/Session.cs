@@ -41,10 +41,20 @@ internal sealed class Session(long id)
         _slots[slot] = last;
         LastUsed = entry;
         UsedAt(slot / GroupSlots, entry);
-        int place = _changed.BinarySearch(slot / GroupSlots);
-        if (place < 0)
-            _changed.Insert(~place, slot / GroupSlots);
-        return place < 0 && _changed.Count == 1;
+        return MarkChanged(slot / GroupSlots) && _changed.Count == 1;
+    }
+
+    /// <inheritdoc cref="SessionTable.DropPairs"/>
+    public void DropPairs()
+    {
+        for (int slot = 0; slot < _slots.Count; slot++)
+        {
+            if (_slots[slot].WithoutPairs() is not { } dropped)
+                continue;
+            AnswerBytes -= _slots[slot].AnswerBytes;
+            _slots[slot] = dropped;
+            MarkChanged(slot / GroupSlots);
+        }
     }
 
     /// <summary>Writes each changed group to the store as a blob.</summary>
@@ -78,6 +88,15 @@ internal sealed class Session(long id)
             AnswerBytes += _slots[^1].AnswerBytes;
         }
         Invariant.Check(reader.Complete);
+    }
+
+    // Returns false if the group was already marked.
+    private bool MarkChanged(int group)
+    {
+        int place = _changed.BinarySearch(group);
+        if (place < 0)
+            _changed.Insert(~place, group);
+        return place < 0;
     }
 
     private void UsedAt(int group, long entry)

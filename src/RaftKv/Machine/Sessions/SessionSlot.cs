@@ -49,6 +49,15 @@ internal struct SessionSlot
     public readonly SessionSlot WithoutAnswer() =>
         _kind == RefusedKind ? this : new SessionSlot { Sequence = Sequence, _revision = _revision, _kind = _lostKind, _lostKind = _lostKind };
 
+    /// <summary>Returns the slot without its response if that contains a key or a value, and otherwise null.</summary>
+    /// <remarks>The effect is derived from the response, because a slot that was loaded from the store no longer knows it.</remarks>
+    public readonly SessionSlot? WithoutPairs()
+    {
+        if (_kind != OtherKind || Answer(0) is not { Operation: { } response } result || !HasPairs(response))
+            return null;
+        return Of(Sequence, result, DroppedValues.HasChanged(response) ? WriteEffect.Changed : WriteEffect.Unchanged).WithoutAnswer();
+    }
+
     /// <summary>The result to return for a retry of the write.</summary>
     /// <param name="compactedRevision">The oldest revision that can be read now.</param>
     public readonly StoreResult Answer(long compactedRevision)
@@ -97,4 +106,8 @@ internal struct SessionSlot
             slot._revision = reader.Varint(long.MaxValue);
         return slot;
     }
+
+    private static bool HasPairs(OperationResult response) =>
+        response is PutResult { Previous: not null } or DeleteResult { Previous.Count: > 0 } or RangeResult { Items.Count: > 0 }
+        || (response is TransactionResult nested && nested.Results.Any(HasPairs));
 }

@@ -77,6 +77,18 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
             ForgetOldest(transaction);
     }
 
+    /// <summary>Drops the kept responses that contain keys or values. A retry then learns only whether its write changed a key.</summary>
+    public void DropPairs(MvccWriteTransaction transaction)
+    {
+        foreach (Session session in _sessions.Values.OrderBy(static session => session.Id))
+        {
+            long before = session.Bytes;
+            session.DropPairs();
+            session.Store(transaction, _writer);
+            _bytes += session.Bytes - before;
+        }
+    }
+
     /// <summary>Writes the sessions that the batch has changed to the store.</summary>
     public void Store(MvccWriteTransaction transaction)
     {

@@ -13,6 +13,7 @@ internal static class BlobNames
     private const byte AlarmKind = 4;
     private const byte LoadKind = 5;
     private const byte ClockKind = 6;
+    private const byte ErasureKind = 7;
 
     /// <summary>The maximum length of a name.</summary>
     public const int BytesMax = 128;
@@ -65,6 +66,12 @@ internal static class BlobNames
 
     /// <summary>The name of the <see cref="LoadProgress"/> of a restore.</summary>
     public static ReadOnlyMemory<byte> Load { get; } = new byte[] { LoadKind };
+
+    /// <summary>The name of the <see cref="ErasureRecord"/>, and the name prefix of the members' reports.</summary>
+    public static ReadOnlyMemory<byte> Erasure { get; } = new byte[] { ErasureKind };
+
+    /// <summary>The name of a member's <see cref="ErasureReport"/>: its ID, big-endian.</summary>
+    public static byte[] ErasureOf(long member) => Numbered(ErasureKind, member);
 
     private static byte[] Numbered(byte kind, long number)
     {

@@ -98,6 +98,13 @@ internal sealed class ObjectHub
         }
     }
 
+    /// <summary>Wakes every replica, including the parked ones.</summary>
+    public void WakeAll()
+    {
+        foreach (IObjectRunner runner in _all)
+            runner.Wake();
+    }
+
     private MemberProbe.Answer Answer(string name) => new(_all.Where(one => one.Name == name).Min(static one => one.LatestVersion));
 
     private void Tick()

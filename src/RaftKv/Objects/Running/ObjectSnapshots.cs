@@ -161,7 +161,8 @@ internal sealed class ObjectSnapshots<TState>(
     {
         bool leads = host.Node.Status.Raft.Role == Role.Leader;
         bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
-            || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)));
+            || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)))
+            || (HasNewCommands && LastCheckpoint < host.ErasureRequested());
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
         // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
         bool isCovered = loss is null

@@ -32,6 +32,9 @@ internal sealed class ObjectHost
 
     public required Func<long> StoreBytesUsed { get; init; }
 
+    /// <summary>The revision before which an erasure waits for snapshots to replace all commands, or 0.</summary>
+    public required Func<long> ErasureRequested { get; init; }
+
     /// <summary>The size at which the store rejects puts, or 0 for no quota.</summary>
     public required long QuotaBytes { get; init; }
 

@@ -1,0 +1,34 @@
+using RaftKv.Raft;
+
+namespace RaftKv.Node;
+
+/// <summary>A state machine that erases old data, and needs the log's copies of its commands erased too.</summary>
+internal interface IErasingMachine : IStateMachine
+{
+    /// <summary>Set by the node before it starts.</summary>
+    ILogEraser? Log { get; set; }
+}
+
+/// <summary>
+/// Removes the bytes of a group's old entries from a member's log. An erasure is identified by a number. Calls fail with
+/// <see cref="Storage.StorageException"/> and may then be repeated. A task never completes if the member stops first.
+/// </summary>
+internal interface ILogEraser
+{
+    /// <summary>Describes old data that this log cannot erase, or null.</summary>
+    string? Remainder { get; }
+
+    /// <summary>Whether the log has finished an erasure, even before a restart.</summary>
+    Task<bool> HasErasedAsync(long erasure);
+
+    /// <summary>Separates the entries written so far from all later ones.</summary>
+    Task BeginAsync(long erasure);
+
+    /// <summary>Writes a checkpoint, and stops keeping entries for lagging members. Those members then need a snapshot.</summary>
+    /// <param name="through">An applied command that was proposed after <see cref="BeginAsync"/>, and so follows all entries to erase.</param>
+    Task ReleaseAsync(LogIndex through);
+
+    /// <summary>Deletes the old bytes, and the damaged log files that were set aside.</summary>
+    /// <returns>The paths of those damaged files, or null if the entries are still needed.</returns>
+    Task<IReadOnlyList<string>?> TryFinishAsync(long erasure);
+}

@@ -1,0 +1,73 @@
+using System.Globalization;
+using RaftKv.Node.Persistence;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>Erases one group's old entries from the log, on the log's thread.</summary>
+/// <remarks>An empty file in the data directory records the last finished erasure. After a crash, an unfinished one starts again.</remarks>
+internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink, EntryStore store, GroupMachine machine, bool ownsHost) : ILogEraser
+{
+    private readonly string _markPrefix = $"erased-{group}-";
+    private long _begun;
+    private long _releaseThrough;
+
+    /// <summary>The entry up to which the log is released, even if other members still need it.</summary>
+    public LogIndex ReleaseThrough => new(Volatile.Read(ref _releaseThrough));
+
+    public string? Remainder => !host.Log.CanErase
+        ? "the custom log store, which does not implement IErasableLogStore"
+        : KeepsDamagedLog ? "the log files that end with .damaged; delete them when all groups of the host have been readmitted" : null;
+
+    // A group that has not run since the log was set aside learns from those files that it may have lost its votes.
+    private bool KeepsDamagedLog => !ownsHost && DamageRecords.IsLost(host.Log);
+
+    public Task<bool> HasErasedAsync(long erasure) => RunAsync(() => host.Root.Exists(MarkOf(erasure)));
+
+    // Begins only once, because each attempt would add a segment that is not released until the erasure succeeds.
+    public Task BeginAsync(long erasure) => RunAsync(() =>
+    {
+        if (_begun != erasure)
+            host.Log.BeginErasure();
+        return _begun = erasure;
+    });
+
+    public Task ReleaseAsync(LogIndex through)
+    {
+        Volatile.Write(ref _releaseThrough, through.Value);
+        return machine.CheckpointAsync();
+    }
+
+    public Task<IReadOnlyList<string>?> TryFinishAsync(long erasure) => RunAsync(() =>
+    {
+        if (store.Base.Index < ReleaseThrough || !host.Log.TryFinishErasure())
+            return null;
+        IReadOnlyList<string>? damaged = KeepsDamagedLog ? [] : host.Log.DeleteDamaged();
+        string mark = MarkOf(erasure);
+        TemporaryFile.Create(host.Root, mark).Dispose();
+        host.Root.DeleteAll(name => name != mark && name.StartsWith(_markPrefix, StringComparison.Ordinal));
+        return damaged;
+    });
+
+    private string MarkOf(long erasure) => _markPrefix + erasure.ToString(CultureInfo.InvariantCulture);
+
+    // A full disk or a busy file leaves the log intact, and fails only the erasure. Any other exception stops the member.
+    private Task<T> RunAsync<T>(Func<T> work)
+    {
+        TaskCompletionSource<T> done = new();
+        host.Disk.Do(sink, () =>
+        {
+            try
+            {
+                done.SetResult(work());
+            }
+            catch (StorageException failure) when (failure is StorageFullException or StorageIoException)
+            {
+                done.SetException(failure);
+            }
+        });
+        return done.Task;
+    }
+}

@@ -1,0 +1,74 @@
+using System.Buffers.Binary;
+using RaftKv.Commands;
+using RaftKv.Node;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Machine;
+
+/// <summary>A queue of commands in a temporary file, for one writer and one reader. It is never flushed, because no restart reads it.</summary>
+/// <remarks>Each batch is one frame: its length, the checksum of its commands, and the commands.</remarks>
+internal sealed class CommandSpool(IStorageFile file) : IDisposable
+{
+    private const int HeaderBytes = 2 * sizeof(int);
+
+    private readonly WireWriter _writer = new();
+    private byte[] _frame = [];
+    private long _written;
+    private long _read;
+
+    /// <summary>The bytes that are written and not yet read.</summary>
+    public long UnreadBytes => Volatile.Read(ref _written) - _read;
+
+    public void Write(ReadOnlySpan<Command> commands)
+    {
+        _writer.Reuse();
+        Encode(commands);
+        int length = checked((int)_writer.Length);
+        Span<byte> frame = Scratch.Reserve(ref _frame, HeaderBytes + length).AsSpan(0, HeaderBytes + length);
+        _writer.Begin(_frame, HeaderBytes);
+        Encode(commands);
+        BinaryPrimitives.WriteInt32LittleEndian(frame, length);
+        BinaryPrimitives.WriteUInt32LittleEndian(frame[sizeof(int)..], Crc32C.Compute((uint)_written + 1, frame[HeaderBytes..]));
+        file.Write(_written, frame);
+        Volatile.Write(ref _written, _written + frame.Length);
+    }
+
+    /// <summary>Reads whole batches until they reach a size, or none is left.</summary>
+    /// <exception cref="StorageCorruptException">The file is damaged.</exception>
+    public Command[] Read(long bytesMax)
+    {
+        List<Command> commands = [];
+        Span<byte> header = stackalloc byte[HeaderBytes];
+        for (long end = _read + Math.Min(bytesMax, UnreadBytes); _read < end;)
+        {
+            file.ReadExactly(_read, header);
+            int length = BinaryPrimitives.ReadInt32LittleEndian(header);
+            byte[] body = new byte[Math.Clamp(length, 0, Math.Max(0, UnreadBytes - HeaderBytes))];
+            file.ReadExactly(_read + HeaderBytes, body);
+            if (body.Length == 0 || Crc32C.Compute((uint)_read + 1, body) != BinaryPrimitives.ReadUInt32LittleEndian(header[sizeof(int)..]))
+                throw new StorageCorruptException(file.Name, _read, "the recorded commands are damaged");
+            for (WireReader reader = new(body); reader.Remaining > 0;)
+            {
+                LogPosition position = new(new Term(reader.Varint(long.MaxValue)), new LogIndex(reader.Varint(long.MaxValue)));
+                commands.Add(new Command(position, reader.Bytes(), (int)reader.Varint(int.MaxValue)));
+            }
+            _read += HeaderBytes + body.Length;
+        }
+        return [.. commands];
+    }
+
+    public void Dispose() => file.Dispose();
+
+    private void Encode(ReadOnlySpan<Command> commands)
+    {
+        foreach (Command command in commands)
+        {
+            _writer.Varint(command.Position.Term.Value);
+            _writer.Varint(command.Position.Index.Value);
+            _writer.Bytes(command.Payload.Span);
+            _writer.Varint(command.Format);
+        }
+    }
+}

@@ -1,0 +1,213 @@
+using System.Runtime.ExceptionServices;
+using RaftKv.Node;
+using RaftKv.Node.Persistence;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Machine;
+
+/// <summary>Replaces the store's file with one that holds only reachable data, while the member keeps applying commands and serving reads.</summary>
+/// <remarks>
+/// It copies a snapshot to a new file, and records the commands that are applied meanwhile. A second state machine applies them to the copy, which
+/// then has the same state because the state machine is deterministic. One rename replaces the file, so a crash leaves the old store or the new one.
+/// One thread calls the steps in order, and always ends with <see cref="End"/>.
+/// </remarks>
+internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions options) : ICommandResults, IDisposable
+{
+    private const string CopyName = MvccStore.FileName + ".rewrite";
+    private const string SpoolName = MvccStore.FileName + ".commands";
+
+    // Applying this many bytes of commands takes some milliseconds. Writers wait for at most about that much at the switch.
+    private const int StepBytes = 256 * 1024;
+
+    // Held during a step, so that closing waits for it.
+    private readonly Lock _step = new();
+    private volatile bool _isClosed;
+    private volatile CommandSpool? _spool;
+    private volatile ExceptionDispatchInfo? _spoolFailure;
+    private MvccStore? _source;
+    private KeyValueStateMachine? _copy;
+    private IDisposable? _oldFile;
+
+    /// <summary>Whether a rewrite is running.</summary>
+    public bool IsActive => _spool is not null;
+
+    /// <summary>Whether the copy is too far behind for <see cref="Switch"/> to be quick.</summary>
+    public bool IsBehind => _spool?.UnreadBytes > StepBytes;
+
+    private IStorageDirectory Directory => machine.Directory;
+
+    /// <summary>Records a batch that the store has committed. Called by the writer. A failure affects only the rewrite.</summary>
+    public void Record(ReadOnlySpan<Command> commands)
+    {
+        if (_spool is not { } spool || _spoolFailure is not null)
+            return;
+        try
+        {
+            spool.Write(commands);
+        }
+        catch (StorageException failure)
+        {
+            _spoolFailure = ExceptionDispatchInfo.Capture(failure);
+        }
+    }
+
+    /// <summary>Copies the store, whose compacted versions before the given revision must have been swept.</summary>
+    /// <param name="revision">The copy's <see cref="MvccStore.ErasedRevision"/>.</param>
+    /// <param name="progress">Called about once per MiB. It may pause, or throw to cancel.</param>
+    /// <exception cref="StorageFullException">The disk has no room for a copy.</exception>
+    public void Copy(long revision, Action progress) => Step(() =>
+    {
+        Directory.DeleteAll(IsOwn);
+        // The margin is for the recorded commands, and keeps the copy from taking the space that writers need.
+        long needed = machine.Store.UsedBytes / 4 * 5;
+        if (Directory.MeasureFreeBytes() < needed)
+            throw new StorageFullException($"Rewriting the store needs {(needed >> 20) + 1} MiB of free space in {Directory.Path}.");
+        using (MvccReadTransaction view = BeginRecording(revision))
+        {
+            StoreRebuild.Begin(view, Directory, CopyName, () =>
+            {
+                ThrowIfAbandoned();
+                progress();
+            }).Dispose();
+        }
+        _copy = machine.OpenCopy(CopyName, new MvccOptions
+        {
+            CacheBytes = Math.Max(1 << 20, options.CacheBytes / 8),
+            CheckpointBytes = options.CheckpointBytes,
+            SettledBytesMax = options.SettledBytesMax,
+            ReserveBytes = options.ReserveBytes,
+        });
+        _copy.Store.MarkErased(revision);
+    });
+
+    /// <summary>Applies the commands that were recorded so far to the copy, and makes it durable.</summary>
+    public void CatchUp() => Step(Replay);
+
+    /// <summary>Pauses the writer, applies the last commands to the copy, and makes the copy the store's file.</summary>
+    public void Switch() => Step(() => machine.Exclusively(() =>
+    {
+        Replay();
+        Invariant.Check(_copy!.Applied == machine.Applied && _copy.Store.Revision == machine.Store.Revision);
+        CloseCopy();
+        StopRecording();
+        _oldFile = machine.Store.SwitchTo(Directory, CopyName);
+    }));
+
+    /// <summary>Closes the replaced file, and deletes the temporary files. After <see cref="Switch"/>, wait for the current readers first.</summary>
+    public void End() => Step(() =>
+    {
+        Close();
+        Directory.DeleteAll(IsOwn);
+    });
+
+    /// <summary>Deletes the store's other copies: temporary files, and damaged stores that were set aside.</summary>
+    /// <returns>The paths of the damaged stores.</returns>
+    /// <exception cref="RaftKvException">A state transfer has been active since <see cref="StoreReceiver.MarkIdle"/>.</exception>
+    public IReadOnlyList<string> DeleteCopies()
+    {
+        IReadOnlyList<string> deleted = [];
+        Step(() =>
+        {
+            StoreReceiver? receiver = machine.Receiver;
+            if (receiver is { IsIdle: false })
+                throw Replaced();
+            receiver?.Dispose();
+            deleted = Directory.DeleteAll(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
+        });
+        return [.. deleted.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
+    }
+
+    /// <summary>Cancels a running step, and waits for it. The erasure deletes the temporary files after the next start.</summary>
+    public void Dispose()
+    {
+        _isClosed = true;
+        lock (_step)
+            Close();
+    }
+
+    bool ICommandResults.IsAwaited(int index) => false;
+
+    void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) => throw new InvalidOperationException("No result is awaited.");
+
+    private static bool IsOwn(string name) => name is CopyName or SpoolName;
+
+    private static RaftKvException Replaced() =>
+        new("The store is being replaced by another member's.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+
+    private MvccReadTransaction BeginRecording(long revision)
+    {
+        MvccReadTransaction? view = null;
+        machine.Exclusively(() =>
+        {
+            if (machine.Store.SweptRevision < revision)
+                throw Replaced();
+            (_source, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolName)));
+            view = _source.BeginRead();
+        });
+        return view!;
+    }
+
+    private void Replay()
+    {
+        for (long left = _spool!.UnreadBytes; left > 0; left -= StepBytes)
+        {
+            ThrowIfAbandoned();
+            if (_spool.Read(StepBytes) is { Length: > 0 } commands)
+                _copy!.Apply(commands, this);
+            if (_copy!.CheckpointDue)
+                _copy.Checkpoint();
+        }
+        ThrowIfAbandoned();
+        _copy!.Checkpoint();
+    }
+
+    private void Step(Action step)
+    {
+        lock (_step)
+        {
+            ObjectDisposedException.ThrowIf(_isClosed, machine);
+            try
+            {
+                step();
+            }
+            catch (StorageFailedException failure)
+            {
+                // A failed flush stops the member, as anywhere else. The directory may be unusable now.
+                machine.Store.Fail(failure.Message);
+                throw;
+            }
+        }
+    }
+
+    // A damaged store stays, because the node rebuilds it and would otherwise never learn why a batch has failed.
+    private void ThrowIfAbandoned()
+    {
+        ObjectDisposedException.ThrowIf(_isClosed, machine);
+        if (machine.Store != _source || _source.Damage is not null)
+            throw Replaced();
+        _spoolFailure?.Throw();
+    }
+
+    private void StopRecording()
+    {
+        _spool!.Dispose();
+        _spool = null;
+    }
+
+    private void CloseCopy()
+    {
+        _copy?.Dispose();
+        _copy = null;
+    }
+
+    private void Close()
+    {
+        if (IsActive)
+            machine.Exclusively(StopRecording);
+        CloseCopy();
+        _oldFile?.Dispose();
+        (_oldFile, _source) = (null, null);
+    }
+}

@@ -1,0 +1,52 @@
+using System.Text;
+using RaftKv.Calls;
+
+namespace RaftKv.Objects;
+
+/// <summary>Finds the objects whose keys still hold data that their state may no longer have: commands, and chunks of abandoned snapshots.</summary>
+internal static class OldCommands
+{
+    private const int EntriesAtOnce = 64;
+
+    /// <summary>Whether the store has any object.</summary>
+    public static bool HasObjects(StoreReader reader) => Names(reader).Any();
+
+    /// <summary>Returns the names of the objects that have such keys from before a revision.</summary>
+    public static List<string> FindObjects(StoreReader reader, long revision) => [.. Names(reader).Where(name => Holds(reader, name, revision))];
+
+    private static IEnumerable<string> Names(StoreReader reader)
+    {
+        KeyRange all = KeyRange.Prefix(ObjectKeys.Root);
+        for (KeyRange rest = all; reader.Page(rest, revision: 0, limit: 1, keysOnly: true).Items is [var first, ..];)
+        {
+            int length = first.Key.Span[all.Start.Length..].IndexOf((byte)'/');
+            if (length < 0)
+            {
+                rest = rest.After(first.Key);
+                continue;
+            }
+            yield return Encoding.UTF8.GetString(first.Key.Span.Slice(all.Start.Length, length));
+            rest = KeyRange.Between(KeyRange.Prefix(first.Key[..(all.Start.Length + length + 1)]).End!.Value, all.End!.Value);
+        }
+    }
+
+    private static bool Holds(StoreReader reader, string name, long revision)
+    {
+        try
+        {
+            ObjectKeys keys = new(name);
+            for (KeyRange rest = keys.EntriesUpTo(revision); reader.Page(rest, 0, EntriesAtOnce, keysOnly: false).Items is [.., var last] page;)
+            {
+                if (page.Any(entry => entry.ModRevision < revision && !ObjectEntry.Read(entry).IsCheckpoint))
+                    return true;
+                rest = rest.After(last.Key);
+            }
+            return new ObjectReader(reader, keys).ReadStrayChunks() is > 0 and var stray && stray < revision;
+        }
+        catch (Exception foreign) when (foreign is ArgumentException or InvalidDataException)
+        {
+            // An application has written these keys itself, so they are live data.
+            return false;
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using System.Text.Json.Nodes;
+
+namespace RaftKv.Operations;
+
+/// <summary>An <see cref="ErasureStatus"/> as a member sends it to <c>raftkv erase</c>, which prints it unchanged as its JSON output.</summary>
+internal static class ErasureJson
+{
+    public const string Complete = "complete";
+    public const string Running = "running";
+    public const string Summary = "summary";
+
+    public static string Write(ErasureStatus status) => new JsonObject
+    {
+        ["revision"] = status.Revision,
+        [Complete] = status.IsComplete,
+        [Running] = status.IsRunning,
+        ["members"] = new JsonArray([.. status.Members.Select(Describe)]),
+        ["objects"] = List(status.Objects),
+        ["backup"] = status.Backup is { } backup
+            ? new JsonObject { ["saved"] = backup.IsSaved, ["failure"] = backup.Failure, ["olderPrunedAt"] = backup.OlderPrunedAt }
+            : null,
+        [Summary] = status.ToString(),
+    }.ToJsonString();
+
+    private static JsonObject Describe(MemberErasure member) => new()
+    {
+        ["id"] = member.Name,
+        ["done"] = member.IsDone,
+        ["absent"] = member.IsAbsent,
+        ["failure"] = member.Failure,
+        ["remainders"] = List(member.Remainders),
+    };
+
+    private static JsonArray List(IEnumerable<string> texts) => new([.. texts.Select(static text => JsonValue.Create(text))]);
+}
