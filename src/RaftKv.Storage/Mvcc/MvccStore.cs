@@ -78,8 +78,8 @@ public sealed class MvccStore : IDisposable
     /// <summary>Native memory that pages take now, in bytes; <see cref="MvccOptions.CacheBytes"/> is the budget.</summary>
     public long MemoryBytes => _store.Cache.AllocatedBytes;
 
-    /// <summary>The revision before which <see cref="Tidy"/> has removed all compacted versions from the trees.</summary>
-    internal long SweptRevision => _store.Current.Marks[MvccMetaField.SweptRevision];
+    /// <summary>Whether the last checkpoint still has history that was compacted since.</summary>
+    internal bool CheckpointPrecedesCompaction => _store.Durable.Marks[MvccMetaField.CompactedRevision] < CompactedRevision;
 
     /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
     internal long ErasedRevision => _store.Current.Marks[MvccMetaField.ErasedRevision];
@@ -103,6 +103,7 @@ public sealed class MvccStore : IDisposable
         ArgumentNullException.ThrowIfNull(directory);
         ArgumentNullException.ThrowIfNull(options);
         options.Validate();
+        DumpFile.ExpandInPlace(directory, FileName);
         TreeStore store = TreeStore.Open(
             directory, FileName, options.PageSizeBytes, options.CacheBytes, options.ReserveBytes, options.WritesAhead);
         return new MvccStore(store, options);
