@@ -19,6 +19,12 @@ internal sealed class Sample(List<long> sortedTicks, double seconds)
     /// <summary>Processor time over time.</summary>
     public double Cores { get; init; }
 
+    private (List<long> Ticks, double Seconds) Raw => (sortedTicks, seconds);
+
+    /// <summary>Combines the latencies of consecutive samples.</summary>
+    public static Sample Of(List<Sample> parts) =>
+        new([.. parts.SelectMany(static part => part.Raw.Ticks).Order()], parts.Sum(static part => part.Raw.Seconds));
+
     public double Millis(double part) =>
         sortedTicks.Count == 0 ? 0 : sortedTicks[(int)(part * (sortedTicks.Count - 1))] * 1e3 / Stopwatch.Frequency;
 }

@@ -119,7 +119,7 @@ internal sealed class BackupRun
         {
             using MvccReadTransaction view = ((KeyValueStateMachine)leader.Machine!).Store.BeginRead();
             return _faults == 0 && BackupState.Read(view) is { Full: { } full, Failure: null } state && state.GoodRevision == view.Revision
-                && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
+                && state.Erased >= Machine.ErasureRecord.Read(view).Revision && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
         }
         catch (StorageException)
         {

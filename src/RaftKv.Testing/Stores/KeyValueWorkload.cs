@@ -65,6 +65,11 @@ public sealed class KeyValueWorkload : Workload
 
     private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
 
+    private ErasureRun Erasures => field ??= new ErasureRun(this);
+
+    // The newest revision that a client has asked to compact, or that an erasure has compacted.
+    private long Compacted => Math.Max(_compacted, Erasures.Revision);
+
     /// <inheritdoc/>
     public override IStateMachine Open(NodeId member, IStorageDirectory directory) =>
         new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true)
@@ -126,6 +131,8 @@ public sealed class KeyValueWorkload : Workload
             ["handle", var name, var millis] => HandleLock.ContendAsync(this, name, [node, After(node), After(After(node))], Number(millis), random),
             ["lock", var name, var token] => LockAsync(client, node, name, token, random),
             ["compact", var back] => CompactAsync(node, Back(back)),
+            ["secret", var marker, var padding] => Erasures.WriteSecretAsync(client, node, marker, Number(padding)),
+            ["erase"] => Erasures.EraseAsync(node),
             // The condition never holds, so the log grows and the store does not.
             ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {Incompressible(random, Number(bytes))} :"),
             ["verify"] => VerifyAsync(node),
@@ -151,7 +158,8 @@ public sealed class KeyValueWorkload : Workload
     public override bool IsSettled()
     {
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        return _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded() && _backups?.IsSettled() != false
+        return Erasures.IsSettled() && _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded()
+            && _backups?.IsSettled() != false
             && SoundMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures));
     }
 
@@ -166,14 +174,14 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override IReadOnlyList<string> Judge()
     {
-        List<string> breaches = [];
+        List<string> breaches = [.. Erasures.Judge()];
         foreach (SimulatedNode node in Nodes.Where(node => node.IsWorking && !IsDamaged(node)))
         {
             Record(State(node));
             breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
             if (!WasDistorted)
-                breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, _compacted));
+                breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, Compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
         const long Total = StoreActions.Accounts * StoreActions.OpeningBalance;
@@ -195,7 +203,7 @@ public sealed class KeyValueWorkload : Workload
         _backups?.Look();
     }
 
-    internal override Scenario Extend(Scenario scenario) => ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario)));
+    internal override Scenario Extend(Scenario scenario) => ErasureRun.Extend(ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario))));
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -372,7 +380,7 @@ public sealed class KeyValueWorkload : Workload
                 && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
             CompactedException compacted when compacted.RequestedRevision == call.AtRevision
-                && call.AtRevision < (StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? compacted.CompactedRevision : _compacted) => false,
+                && call.AtRevision < (StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? compacted.CompactedRevision : Compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };

@@ -166,8 +166,6 @@ internal sealed class MemberEraser(
 
     private async Task RewriteStoreAsync(long revision)
     {
-        if (!await TryWaitAsync(() => machine.Store.SweptRevision >= revision, Patience).InPlace())
-            throw new IOException("The store is still removing its compacted history.");
         StoreRewriter rewriter = machine.Rewriter!;
         BackupThrottle throttle = new(Time, length => _threads.Rest(length, _closing.Token), _threads.Scheduler.Processors);
         long start = Time.GetTimestamp();

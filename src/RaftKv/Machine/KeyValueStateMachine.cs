@@ -151,7 +151,7 @@ public sealed class KeyValueStateMachine
     internal StoreRewriter? Rewriter { get; private set; }
 
     /// <summary>The receiver of the last state transfer, if there was one.</summary>
-    internal StoreReceiver? Receiver { get; private set; }
+    internal TrackedReceiver? Receiver { get; private set; }
 
     ILogEraser? IErasingMachine.Log { get; set; }
 
@@ -313,7 +313,7 @@ public sealed class KeyValueStateMachine
     }
 
     /// <inheritdoc/>
-    public IMachineReceiver BeginReceive() => Receiver = new StoreReceiver(this, _directory!);
+    public IMachineReceiver BeginReceive() => Receiver = new TrackedReceiver(new StoreReceiver(this, _directory!));
 
     /// <inheritdoc/>
     public IMachineSlice OpenSlice(ReadOnlyMemory<byte> from, int format) => StoreSlice.Open(this, from, format);

@@ -53,9 +53,9 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
         }
     }
 
-    /// <summary>Copies the store, whose compacted versions before the given revision must have been swept.</summary>
-    /// <param name="revision">The copy's <see cref="MvccStore.ErasedRevision"/>.</param>
-    /// <param name="progress">Called about once per MiB. It may pause, or throw to cancel.</param>
+    /// <summary>Copies the reachable data of the store, and begins to record commands.</summary>
+    /// <param name="revision">The erasure, which the store must have applied.</param>
+    /// <param name="progress">Called after each block. It may pause, or throw to cancel.</param>
     /// <exception cref="StorageFullException">The disk has no room for a copy.</exception>
     public void Copy(long revision, Action progress) => Step(() =>
     {
@@ -104,16 +104,14 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
 
     /// <summary>Deletes the store's other copies: temporary files, and damaged stores that were set aside.</summary>
     /// <returns>The paths of the damaged stores.</returns>
-    /// <exception cref="RaftKvException">A state transfer has been active since <see cref="StoreReceiver.MarkIdle"/>.</exception>
+    /// <exception cref="RaftKvException">A state transfer has been active since <see cref="TrackedReceiver.MarkIdle"/>.</exception>
     public IReadOnlyList<string> DeleteCopies()
     {
         IReadOnlyList<string> deleted = [];
         Step(() =>
         {
-            StoreReceiver? receiver = machine.Receiver;
-            if (receiver is { IsIdle: false })
+            if (machine.Receiver?.TryDisposeIdle() == false)
                 throw Replaced();
-            receiver?.Dispose();
             deleted = Directory.DeleteAll(static name => name.StartsWith(MvccStore.FileName + ".", StringComparison.Ordinal));
         });
         return [.. deleted.Where(static path => path.EndsWith(MachineFiles.AsideSuffix, StringComparison.Ordinal))];
@@ -141,7 +139,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
         MvccReadTransaction? view = null;
         machine.Exclusively(() =>
         {
-            if (machine.Store.SweptRevision < revision)
+            if (machine.Erasure.Revision < revision)
                 throw Replaced();
             (_source, _spoolFailure, _spool) = (machine.Store, null, new CommandSpool(Directory.Create(SpoolName)));
             view = _source.BeginRead();

@@ -14,7 +14,7 @@ internal sealed class StoreWorld
     private readonly KeyValueStoreOptions _options;
 
     public StoreWorld(
-        ulong seed, long logBytesKeptMax = 1 << 28, KeyValueStoreOptions? options = null, int members = 3, int attestationTicks = 0)
+        ulong seed, long logBytesKeptMax = 1 << 28, KeyValueStoreOptions? options = null, int members = 3, int attestationTicks = 0, int format = 2)
     {
         _options = options ?? new KeyValueStoreOptions();
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
@@ -23,11 +23,11 @@ internal sealed class StoreWorld
             Members = members,
             AttestationTicks = attestationTicks,
             OpenMachine = (_, directory) => new KeyValueStateMachine(directory, _files, wakesWatchesInline: true),
-            Formats = new LogFormatRange(LogFormat.First, new LogFormat(2, 2)),
+            Formats = new LogFormatRange(LogFormat.First, new LogFormat(2, format)),
             ReleaseEntriesMin = 4,
             LogBytesKeptMax = logBytesKeptMax,
         });
-        Cluster.RunUntil(() => Cluster.Nodes.All(node => Store(node) is not null && node.Requests!.Status.ActiveFormat.Machine == 2));
+        Cluster.RunUntil(() => Cluster.Nodes.All(node => Store(node) is not null && node.Requests!.Status.ActiveFormat.Machine == format));
     }
 
     public SimulatedCluster Cluster { get; }

@@ -44,6 +44,9 @@ public sealed class StoreBackup : IDisposable
     /// <summary>Opens the dump of this checkpoint. Dispose of it before this backup.</summary>
     internal DumpWriter OpenDump() => new(_store, _meta);
 
+    /// <inheritdoc cref="MvccMetaField.ErasedRevision"/>
+    internal long ErasedRevision => _meta.Marks[MvccMetaField.ErasedRevision];
+
     /// <summary>Reads a part of the copy.</summary>
     /// <param name="offset">The offset in the copy, in bytes.</param>
     /// <param name="destination">The buffer to fill. It must not extend past the end of the copy.</param>

@@ -177,6 +177,8 @@ internal sealed class BackupWriter
         }
         if (_verified is not { Name: var name } || name.History != state.History)
             return state;
+        if (_verified.Erased != state.Erased)
+            state = state with { Erased = _verified.Erased, UnerasedGeneration = state.Generation };
         if (name.Generation != 0)
             state = state with { Generation = name.Generation, FullAge = _verified.Job.Elapsed };
         return state with { Full = name };
@@ -246,8 +248,9 @@ internal sealed class BackupWriter
         bool isChanged = last?.Revision != source.Revision || state.Digests != source.Digests || audit is { IsOvertaken: true };
         bool isPlanned = state.Generation == 0 || state.FullAge >= _settings.FullInterval;
         bool mayBegin = _full is null && (isLast || _node.Time.GetElapsedTime(_rest.Since) >= _rest.Time);
+        bool followsErasure = _machine.Store.ErasedRevision > state.Erased;
         FullBackup? full = null;
-        if (mayBegin && (last is null || state.Full is null || (isChanged && isPlanned && !isLast)))
+        if (mayBegin && (last is null || state.Full is null || (!isLast && (followsErasure || (isChanged && isPlanned)))))
         {
             if (last is null && state.Last is { } outrun)
                 BackupLog.Gap(_settings.Logger, Self, $"revisions {outrun.Revision + 1} to {source.CompactedRevision} were compacted unsaved");

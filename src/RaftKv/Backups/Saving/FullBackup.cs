@@ -21,6 +21,9 @@ internal sealed class FullBackup
     /// <summary>The index of the last log entry that the backup includes.</summary>
     public long Index => _copy.Position.Index;
 
+    /// <inheritdoc cref="BackupState.Erased"/>
+    public long Erased => _copy.ErasedRevision;
+
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
 

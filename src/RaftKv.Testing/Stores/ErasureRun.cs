@@ -1,0 +1,126 @@
+using System.Globalization;
+using System.Text;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Raft;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Disk;
+using RaftKv.Testing.Histories;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Stores;
+
+/// <summary>
+/// Writes and deletes secrets, and erases them. A member that reports an erasure as done must have no earlier secret in any file, even after a power
+/// failure. The workload's other checks show that no live data is lost.
+/// </summary>
+internal sealed class ErasureRun(KeyValueWorkload workload)
+{
+    // The secrets, each with the revision that deleted it.
+    private readonly List<(byte[] Marker, long Revision)> _secrets = [];
+    private long _revision;
+    private bool _isWriting;
+
+    /// <summary>The revision of the newest erasure that any member has applied.</summary>
+    public long Revision => _revision = workload.Cluster.Nodes
+        .Select(static node => (node.Machine as KeyValueStateMachine)?.Erasure.Revision ?? 0).Append(_revision).Max();
+
+    /// <summary>Adds secrets and erasures to some scenarios, and power failures that are likely to interrupt the erasures.</summary>
+    public static Scenario Extend(Scenario scenario)
+    {
+        SplittableRandom random = new SplittableRandom(scenario.Seed).Fork("erasures");
+        if (!random.Chance(scenario.Build == Builds.Last ? 0.5 : 0.1))
+            return scenario;
+        List<ScenarioStep> steps = [.. scenario.Steps];
+        void Add(long at, FormattableString words) => steps.Add(new ScenarioStep(at, FormattableString.Invariant(words)));
+        int Member() => 1 + random.Next(scenario.Members);
+        for (long at = random.Next(300_000L); at < scenario.RunMicros; at += 1 + random.Next(600_000L))
+            Add(at, $"do x{steps.Count} {Member()} secret {random.NextUInt64():x16} {random.Next(2) * random.Next(1500)}");
+        bool cutsPower = random.Chance(0.5);
+        for (long at = 1_000_000 + random.Next(3_000_000L); at < scenario.RunMicros; at += 1 + random.Next(5_000_000L))
+        {
+            Add(at, $"do x{steps.Count} {Member()} erase");
+            (int victim, long cut) = (Member(), at + random.Next(600_000L));
+            if (!cutsPower)
+                continue;
+            Add(cut, $"{(random.Chance(0.5) ? "power" : "storepower")} {victim} {1 + random.Next(40)}");
+            Add(cut + 1 + random.Next(1_500_000L), $"start {victim}");
+        }
+        return scenario.With([.. steps.Where(step => step.AtMicros < scenario.RunMicros).OrderBy(static step => step.AtMicros)]);
+    }
+
+    /// <summary>Puts a secret in a key and a value, and deletes it with a response that its session keeps.</summary>
+    public async Task WriteSecretAsync(string client, SimulatedNode node, string marker, long padding)
+    {
+        (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)padding));
+        if (await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null)
+            return;
+        StoreAnswer? end = await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
+        // A page may store the beginning of a key apart from its rest.
+        if (end is { Succeeded: true })
+            _secrets.Add((Encoding.ASCII.GetBytes(marker[4..]), end.Revision));
+    }
+
+    public async Task EraseAsync(SimulatedNode node)
+    {
+        if (!node.IsWorking)
+            return;
+        StateTrust trust = workload.Trust(node);
+        Task<ErasureStatus> erasing = workload.Store(node).EraseAsync(TimeSpan.FromSeconds(5));
+        await KeyValueWorkload.AwaitAsync(erasing, node).ConfigureAwait(false);
+        if (!erasing.IsCompleted || erasing.Exception?.InnerException is RaftKvException or ObjectDisposedException || !trust.IsGiven)
+            return;
+        ErasureStatus status = await erasing.ConfigureAwait(false);
+        IEnumerable<SimulatedNode> done = workload.SoundMembers().Where(one => status.Members.Any(told => told.NodeId == one.Id && told.IsDone));
+        if (done.SelectMany(member => Search(member, status.Revision)).FirstOrDefault() is { } found)
+            throw new SimulationException(found);
+    }
+
+    /// <summary>Whether every sound member has finished the last erasure.</summary>
+    public bool IsSettled()
+    {
+        if (workload.SoundMembers().FirstOrDefault() is not { } any)
+            return true;
+        // The watches learn of a revision without changes only with the next change.
+        if (Machine(any).Erasure.Requested == Machine(any).Store.Revision && !_isWriting)
+            workload.Guard(WriteAsync(any));
+        return Revision == 0 || workload.SoundMembers().All(IsDone);
+    }
+
+    public IEnumerable<string> Judge() => workload.SoundMembers().SelectMany(node => Search(node, Machine(node).Erasure.Revision));
+
+    private static KeyValueStateMachine Machine(SimulatedNode node) => (KeyValueStateMachine)node.Machine!;
+
+    // A member with a new disk inherits the report of the old one, so look at its files too.
+    private static bool IsDone(SimulatedNode node)
+    {
+        MvccStore store = Machine(node).Store;
+        using MvccReadTransaction view = store.BeginRead();
+        long revision = ErasureRecord.Read(view).Revision;
+        return revision == 0 || (ErasureReport.Read(view, node.Id)?.Step == ErasureStep.Done && store.ErasedRevision >= revision
+            && node.Disk.Files().Contains(FormattableString.Invariant($"erased-0-{revision}")));
+    }
+
+    private async Task WriteAsync(SimulatedNode node)
+    {
+        _isWriting = true;
+        await workload.WriteAsync(node).ConfigureAwait(false);
+        _isWriting = false;
+    }
+
+    // A distorted state may have kept a secret. The simulated log store cannot erase, and members report that.
+    private IEnumerable<string> Search(SimulatedNode node, long revision)
+    {
+        SimulatedDisk disk = node.Disk.Flushed();
+        return workload.WasDistorted ? [] :
+            from path in disk.Files()
+            where path != SimulatedLogStore.Path
+            let content = disk.ReadFile(path)
+            from secret in _secrets
+            where secret.Revision < revision && content.AsSpan().IndexOf(secret.Marker) >= 0
+            select string.Create(
+                CultureInfo.InvariantCulture,
+                $"member {node.Id} has erased up to revision {revision}, but {path} holds a secret that was deleted at {secret.Revision}");
+    }
+}

@@ -1,0 +1,63 @@
+using RaftKv.Node;
+
+namespace RaftKv.Machine;
+
+/// <summary>Tracks whether a state transfer is still active, so that an erasure can delete the file of an abandoned one.</summary>
+/// <remarks>The node keeps the receiver of a failed or outdated transfer until the next transfer begins.</remarks>
+internal sealed class TrackedReceiver(IMachineReceiver receiver) : IMachineReceiver
+{
+    private readonly Lock _lock = new();
+    private volatile bool _isIdle;
+    private bool _isDiscarded;
+
+    /// <summary>Treats the transfer as idle until its next call.</summary>
+    public void MarkIdle() => _isIdle = true;
+
+    /// <summary>Closes the transfer's file, unless it was used since <see cref="MarkIdle"/>. If the transfer resumes after all, it fails.</summary>
+    public bool TryDisposeIdle()
+    {
+        lock (_lock)
+        {
+            if (!_isIdle)
+                return false;
+            _isDiscarded = true;
+            receiver.Dispose();
+            return true;
+        }
+    }
+
+    public void Begin(long? length) => Use(() => receiver.Begin(length));
+
+    public void Write(long offset, ReadOnlySpan<byte> bytes)
+    {
+        lock (_lock)
+        {
+            NoteUse();
+            receiver.Write(offset, bytes);
+        }
+    }
+
+    public void Verify() => Use(receiver.Verify);
+
+    public void Install() => Use(receiver.Install);
+
+    public void Dispose() => receiver.Dispose();
+
+    // Notes the use at the end too, because the call may outlast a call of MarkIdle.
+    private void Use(Action call)
+    {
+        lock (_lock)
+        {
+            NoteUse();
+            call();
+            NoteUse();
+        }
+    }
+
+    private void NoteUse()
+    {
+        _isIdle = false;
+        if (_isDiscarded)
+            throw new IOException("An erasure has deleted the file of this transfer, because it made no progress.");
+    }
+}
