@@ -60,6 +60,30 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("backup first mistake", await ServeSetAsideAsync());
     }
 
+    [Long]
+    [Fact]
+    public async Task An_erasure_reports_the_files_for_a_rollback_and_is_complete_once_the_operator_has_deleted_them()
+    {
+        await BeginAsync(Past.Founded);
+        await BackUpAndGoOnAsync();
+        UseFirstLayout();
+        await RestoreInPlaceAsync();
+        await using TestServer server = await TestServer.StartAsync(Flags);
+        string endpoints = $"--endpoints={server.Url}";
+        Assert.Contains("Add --yes to continue", (await Tool.RunAsync("erase", endpoints)).Output, StringComparison.Ordinal);
+
+        (int exitCode, string output) = await Tool.RunAsync("erase", "--yes", endpoints);
+
+        Assert.Equal(1, exitCode);
+        Assert.Contains($"the files of etcd in {Member} (remove them with raftkv discard-etcd)", output, StringComparison.Ordinal);
+        Assert.Contains($"the superseded stores in {Path.Combine(Data, "superseded")}", output, StringComparison.Ordinal);
+        Assert.NotEmpty(Directory.GetFiles(Path.Combine(Data, "superseded"), "store.db", SearchOption.AllDirectories));
+        await Tool.SucceedAsync("discard-etcd", $"--data-dir={Data}");
+        Directory.Delete(Path.Combine(Data, "superseded"), recursive: true);
+        Assert.Contains("is complete.", await Tool.SucceedAsync("erase", "--yes", endpoints), StringComparison.Ordinal);
+        Assert.Equal("backup first", await WriteAndListAsync(server, null));
+    }
+
     [Fact]
     public async Task Startup_fails_if_an_old_layout_store_may_derive_from_the_backup_beside_it()
     {

@@ -48,6 +48,30 @@ public sealed class LoneMemberTests : IDisposable
     }
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_erasure_cleans_a_log_store_that_supports_it_and_reports_any_other(bool isErasable)
+    {
+        await using KeyValueStore store = await OpenAsync("data", isErasable ? Sqlite : folder => new WatchedStore(Sqlite(folder)));
+        await store.PutAsync("customer", "Jane Doe");
+        await store.DeleteAsync("customer");
+
+        ErasureStatus status = await store.EraseAsync();
+
+        await store.DisposeAsync();
+        Assert.Equal(isErasable, status.IsComplete);
+        if (isErasable)
+        {
+            string[] files = Directory.GetFiles(_folder.Path, "*", SearchOption.AllDirectories);
+            Assert.DoesNotContain(files, static file => File.ReadAllBytes(file).AsSpan().IndexOf("Jane Doe"u8) >= 0);
+        }
+        else
+        {
+            Assert.Contains(nameof(IErasableLogStore), Assert.Single(status.Members[0].Remainders), StringComparison.Ordinal);
+        }
+    }
+
+    [Theory]
     [InlineData("Read")]
     [InlineData("ReadHardState")]
     [InlineData("Open")]

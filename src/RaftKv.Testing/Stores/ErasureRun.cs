@@ -118,7 +118,7 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
             where path != SimulatedLogStore.Path
             let content = disk.ReadFile(path)
             from secret in _secrets
-            where secret.Revision < revision && content.AsSpan().IndexOf(secret.Marker) >= 0
+            where secret.Revision <= revision && content.AsSpan().IndexOf(secret.Marker) >= 0
             select string.Create(
                 CultureInfo.InvariantCulture,
                 $"member {node.Id} has erased up to revision {revision}, but {path} holds a secret that was deleted at {secret.Revision}");

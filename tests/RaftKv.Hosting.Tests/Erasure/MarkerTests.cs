@@ -142,7 +142,7 @@ public sealed class MarkerTests : IAsyncDisposable
         await using (QueueItem item = (await Store.Queues.TakeAsync("mail", null, Token))!)
             await item.CompleteAsync(null, Token);
 
-        await Store.Records.PutAsync("user", Encoding.UTF8.GetBytes(Mark("record")), Token);
+        await Store.Records.ChangeAsync([new RecordChange { Name = "user", Value = Encoding.UTF8.GetBytes(Mark("record")) }], Token);
         await Store.Records.ChangeAsync([new RecordChange { Name = "user", IsDeletion = true }], Token);
 
         // One marker is in a snapshot, and one only in commands.

@@ -5,6 +5,7 @@ using RaftKv.Testing.World;
 using RaftKv.Tests.Objects;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
+using RaftKv.Watch;
 
 namespace RaftKv.Tests.Erasure;
 
