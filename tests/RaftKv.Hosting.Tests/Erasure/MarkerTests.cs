@@ -10,6 +10,7 @@ using RaftKv.Coordination;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 using RaftKv.Raft;
+using RaftKv.Records;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Objects;
 using RaftKv.Tests.Support;
