@@ -195,10 +195,13 @@ public sealed class KeyValueStateMachine
     }
 
     /// <summary>Runs an action while no batch, checkpoint or installation runs. Readers continue.</summary>
-    internal void Exclusively(Action action)
+    /// <param name="action">The action.</param>
+    /// <param name="prepare">Runs first, after any running checkpoint has ended and while batches still run.</param>
+    internal void Exclusively(Action action, Action? prepare = null)
     {
         lock (_replacing)
         {
+            prepare?.Invoke();
             lock (_writing)
                 action();
         }

@@ -86,14 +86,7 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
     public void CatchUp() => Step(Replay);
 
     /// <summary>Pauses the writer, applies the last commands to the copy, and makes the copy the store's file.</summary>
-    public void Switch() => Step(() => machine.Exclusively(() =>
-    {
-        Replay();
-        Invariant.Check(_copy!.Applied == machine.Applied && _copy.Store.Revision == machine.Store.Revision);
-        CloseCopy();
-        StopRecording();
-        _oldFile = machine.Store.SwitchTo(Directory, CopyName);
-    }));
+    public void Switch() => Step(() => machine.Exclusively(ReplaceFile, prepare: Replay));
 
     /// <summary>Closes the replaced file, and deletes the temporary files. After <see cref="Switch"/>, wait for the current readers first.</summary>
     public void End() => Step(() =>
@@ -145,6 +138,15 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
             view = _source.BeginRead();
         });
         return view!;
+    }
+
+    private void ReplaceFile()
+    {
+        Replay();
+        Invariant.Check(_copy!.Applied == machine.Applied && _copy.Store.Revision == machine.Store.Revision);
+        CloseCopy();
+        StopRecording();
+        _oldFile = machine.Store.SwitchTo(Directory, CopyName);
     }
 
     private void Replay()
