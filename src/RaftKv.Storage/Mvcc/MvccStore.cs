@@ -221,7 +221,7 @@ public sealed class MvccStore : IDisposable
     }
 
     /// <summary>
-    /// Durably replaces the store's file with a closed file that has the same content. Readers continue meanwhile, but no batch or checkpoint may run.
+    /// Durably replaces the store's file with a closed file that has the same content. Readers continue, but no batch or checkpoint may run.
     /// </summary>
     /// <returns>The old file. Dispose it when the reads that were beginning have their transactions, which keep it open until they end.</returns>
     /// <exception cref="StorageFailedException">The store accepts no more writes, and must be reopened.</exception>

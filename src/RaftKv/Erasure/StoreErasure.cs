@@ -18,6 +18,7 @@ internal sealed class StoreErasure
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
 
     private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan ObjectPatience = TimeSpan.FromSeconds(30);
 
     private readonly ObjectHub _objects;
     private readonly KeyValueStateMachine _machine;
@@ -53,8 +54,7 @@ internal sealed class StoreErasure
     public async Task<ErasureStatus> EraseAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         long revision = await RunAsync(new EraseCommand(ErasureStep.Request), cancellationToken).InPlace();
-        // An object's commands are live keys until a snapshot replaces them. They are deleted one request timeout after it, and only a later
-        // revision covers that deletion.
+        // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
         List<string> objects = [];
         await WaitAsync(() => (objects = OldCommands.FindObjects(Reader, revision)).Count == 0, ObjectPatience, cancellationToken).InPlace();
         if (OldCommands.HasObjects(Reader))
@@ -75,8 +75,6 @@ internal sealed class StoreErasure
         await Reader.BarrierAsync(cancellationToken).InPlace();
         return Reader.Read(ReadStatus);
     }
-
-    private TimeSpan ObjectPatience => (3 * _objects.Host.RequestTimeout) + (2 * SnapshotSchedule.FollowerDelay);
 
     private void Follow()
     {

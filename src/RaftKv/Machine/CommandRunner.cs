@@ -182,7 +182,7 @@ internal sealed class CommandRunner
         {
             // The history may be compacted further already, which is as good.
             _ = _transaction.Compact(erase.Revision);
-            _sessions.DropPairs(_transaction);
+            _sessions.DropPairs();
             ErasureReport.DeleteAll(_transaction);
             (Erasure = last with { Revision = erase.Revision, Objects = Encoding.UTF8.GetString(erase.Text.Span) }).Write(_transaction);
         }

@@ -17,7 +17,7 @@ internal static class MarkerSearch
     {
         SortedSet<string> found = new(StringComparer.Ordinal);
         foreach (byte[] content in files.SelectMany(Contents))
-            found.UnionWith(markers.Where(marker => content.AsSpan().IndexOf(Encoding.ASCII.GetBytes(marker.Value)) >= 0).Select(marker => marker.Key));
+            found.UnionWith(markers.Keys.Where(name => content.AsSpan().IndexOf(Encoding.ASCII.GetBytes(markers[name])) >= 0));
         return found;
     }
 

@@ -97,7 +97,8 @@ public sealed class MarkerTests : IAsyncDisposable
             Assert.Equal(["live"], MarkerSearch.Find(_markers, MarkerSearch.FilesIn(FolderOf(member))));
         Assert.Equal(["live"], MarkerSearch.Find(_markers, download));
         // The third part of a name is a full backup's revision, or the revision after which the changes begin.
-        ILookup<bool, string> isLater = MarkerSearch.FilesIn(Backups).ToLookup(file => long.Parse(Path.GetFileName(file).Split('-')[2], null) >= erasure);
+        ILookup<bool, string> isLater =
+            MarkerSearch.FilesIn(Backups).ToLookup(file => long.Parse(Path.GetFileName(file).Split('-')[2], null) >= erasure);
         Assert.Contains(isLater[true], file => file.EndsWith(".full", StringComparison.Ordinal));
         Assert.Equal(["live"], MarkerSearch.Find(_markers, isLater[true]));
         Assert.Contains("value of 70000", MarkerSearch.Find(_markers, isLater[false]));
@@ -119,8 +120,8 @@ public sealed class MarkerTests : IAsyncDisposable
         string shared = Mark("separator");
         foreach (int[] numbers in Enumerable.Range(0, 600).Chunk(100))
         {
-            await Store.TransactAsync(
-                Transaction.Always([.. numbers.Select(at => Operation.Put($"deleted/{shared}/{at}", RandomNumberGenerator.GetHexString(800)))]), Token);
+            Operation[] puts = [.. numbers.Select(at => Operation.Put($"deleted/{shared}/{at}", RandomNumberGenerator.GetHexString(800)))];
+            await Store.TransactAsync(Transaction.Always(puts), Token);
         }
         await Store.DeleteAsync(KeyRange.Prefix("deleted/"), null, Token);
 
@@ -188,11 +189,11 @@ public sealed class MarkerTests : IAsyncDisposable
         Dictionary<string, string?> settings = new()
         {
             ["RaftKv:NodeId"] = $"{member}",
-            ["RaftKv:Members"] = string.Join(',', _addresses.Take(Math.Max(3, member)).Select((address, at) => $"{at + 1}={address}")),
-            ["RaftKv:JoinsExisting"] = $"{member > 3}",
+            ["RaftKv:Listen"] = $"{_addresses[member - 1]}",
+            [member > 3 ? "RaftKv:JoinsExisting" : "RaftKv:Members"] = member > 3 ? "true" : $"1={_addresses[0]},2={_addresses[1]},3={_addresses[2]}",
             ["RaftKv:DataDirectory"] = FolderOf(member),
             ["RaftKv:SharedSecret"] = Secret,
-            ["RaftKv:RequestTimeout"] = "5s",
+            ["RaftKv:RequestTimeout"] = TestHost.RequestTime,
             ["RaftKv:LogSegmentBytes"] = "131072",
             ["RaftKv:CheckpointBytes"] = "131072",
             ["RaftKv:Backup:Folder"] = Backups,

@@ -44,9 +44,10 @@ internal sealed class Session(long id)
         return MarkChanged(slot / GroupSlots) && _changed.Count == 1;
     }
 
-    /// <inheritdoc cref="SessionTable.DropPairs"/>
-    public void DropPairs()
+    /// <summary>Drops the responses that contain keys or values. Returns true for the first change since <see cref="Store"/>.</summary>
+    public bool DropPairs()
     {
+        bool wasUnchanged = _changed.Count == 0;
         for (int slot = 0; slot < _slots.Count; slot++)
         {
             if (_slots[slot].WithoutPairs() is not { } dropped)
@@ -55,6 +56,7 @@ internal sealed class Session(long id)
             _slots[slot] = dropped;
             MarkChanged(slot / GroupSlots);
         }
+        return wasUnchanged && _changed.Count > 0;
     }
 
     /// <summary>Writes each changed group to the store as a blob.</summary>

@@ -78,13 +78,13 @@ internal sealed class SessionTable(int sessionsMax = SessionTable.SessionsMax)
     }
 
     /// <summary>Drops the kept responses that contain keys or values. A retry then learns only whether its write changed a key.</summary>
-    public void DropPairs(MvccWriteTransaction transaction)
+    public void DropPairs()
     {
         foreach (Session session in _sessions.Values.OrderBy(static session => session.Id))
         {
             long before = session.Bytes;
-            session.DropPairs();
-            session.Store(transaction, _writer);
+            if (session.DropPairs())
+                _changed.Add(session);
             _bytes += session.Bytes - before;
         }
     }

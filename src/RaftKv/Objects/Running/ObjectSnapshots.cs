@@ -172,7 +172,7 @@ internal sealed class ObjectSnapshots<TState>(
             _storing.Start(() => SnapshotAsync(loss is null ? LastCheckpoint : ObjectEntry.AnyCheckpoint, default));
         if (UntilComparison <= (leads ? TimeSpan.Zero : -SnapshotSchedule.FollowerDelay) && _comparing.IsReady)
             _comparing.Start(CompareAsync);
-        if (_deleting.IsReady && _schedule.TakeTruncation(leads) is > 0 and var revision)
+        if (_deleting.IsReady && _schedule.TakeTruncation(leads, host.ErasureRequested() > 0) is > 0 and var revision)
             _deleting.Start(() => _writer.TruncateAsync(revision));
         if (_deleting.IsReady && _strays is var (since, newest) && host.Node.Time.GetElapsedTime(since) >= host.RequestTimeout)
             DeleteStrays(newest);

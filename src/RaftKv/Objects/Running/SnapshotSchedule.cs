@@ -22,6 +22,9 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan IntervalMax = TimeSpan.FromHours(1);
 
+    // During an erasure, entries are kept only this long. A caller on a replica that is further behind loses its command's result.
+    private static readonly TimeSpan ErasureDelay = TimeSpan.FromSeconds(1);
+
     // Followers wait this much longer, so that the leader does the work if it runs the object.
     public static readonly TimeSpan FollowerDelay = TimeSpan.FromSeconds(3);
 
@@ -89,10 +92,13 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
     public bool HasTruncations => _snapshots.Count > 0;
 
     /// <summary>Returns the revision up to which entries may be deleted now, or 0 if nothing new is due.</summary>
-    public long TakeTruncation(bool leads)
+    /// <param name="leads">Whether this member is the leader.</param>
+    /// <param name="isErasing">Whether an erasure waits for the deletion.</param>
+    public long TakeTruncation(bool leads, bool isErasing)
     {
+        TimeSpan kept = isErasing && ErasureDelay < requestTimeout ? ErasureDelay : requestTimeout;
         long revision = 0;
-        while (_snapshots.TryPeek(out (long Revision, long SeenAt) oldest) && Waited(oldest.SeenAt, leads) >= requestTimeout)
+        while (_snapshots.TryPeek(out (long Revision, long SeenAt) oldest) && Waited(oldest.SeenAt, leads) >= kept)
             revision = _snapshots.Dequeue().Revision;
         return revision;
     }
