@@ -76,7 +76,14 @@ public sealed class MvccStore : IDisposable
     public long FileBytes => _store.File.OffsetOf(_store.FreeList.PageCount);
 
     /// <summary>The bytes of the file that hold data. The rest is free for new pages.</summary>
-    public long UsedBytes => FileBytes - (_store.FreeList.FreeCount + _store.FreeList.WaitingCount) * _store.PageSizeBytes;
+    public long UsedBytes
+    {
+        get
+        {
+            TreeStore store = _store;
+            return store.File.OffsetOf(store.FreeList.PageCount) - (store.FreeList.FreeCount + store.FreeList.WaitingCount) * store.PageSizeBytes;
+        }
+    }
 
     /// <summary>Native memory that pages take now, in bytes; <see cref="MvccOptions.CacheBytes"/> is the budget.</summary>
     public long MemoryBytes => _store.Cache.AllocatedBytes;
