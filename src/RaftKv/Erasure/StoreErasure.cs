@@ -99,7 +99,7 @@ internal sealed class StoreErasure
             await new ReadThread(Node, cancellationToken);
             if (condition() || Time.GetElapsedTime(start) >= patience)
                 return;
-            await Pause.ForAsync(PollPause, Time, cancellationToken).InPlace();
+            await Task.Delay(PollPause, Time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
         }
     }
 
