@@ -50,7 +50,8 @@ public static class WebConsoleExtensions
         RouteGroupBuilder console = endpoints.MapGroup(pattern);
         string[] marked =
             [.. services.GetServices<ConfidentialPrefix>().Where(keys => keys.StoreKey == options.StoreKey).Select(static keys => keys.Prefix)];
-        ConsoleGate gate = new(options, new HiddenKeys(store, marked));
+        ConsoleAudit audit = new(store.CreateAuditTrail(services.GetService<ILoggerFactory>()));
+        ConsoleGate gate = new(options, new HiddenKeys(store, marked), audit);
         console.WithMetadata(gate);
         lifetime.ApplicationStarted.Register(() =>
         {
@@ -61,7 +62,7 @@ public static class WebConsoleExtensions
         PageFiles.Map(console);
         new StatusEndpoint(store, monitor, new ClusterExaminer(store, time), gate).Map(console);
         new KeyEndpoints(store, gate).Map(console);
-        new WatchEndpoint(store, gate, lifetime.ApplicationStopping).Map(console);
+        new WatchEndpoint(store, gate, time, lifetime.ApplicationStopping).Map(console);
         new LeaseEndpoint(store, gate).Map(console);
         new ObjectEndpoints(store, gate).Map(console);
         new JobEndpoint(store, gate).Map(console);

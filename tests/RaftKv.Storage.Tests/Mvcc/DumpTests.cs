@@ -97,6 +97,21 @@ public class DumpTests
         Assert.Equal(Digest(store), Digest(copy));
     }
 
+    [Fact, Long]
+    public void A_store_with_far_more_pages_than_the_builders_cache_is_rebuilt()
+    {
+        using MvccStore store = MvccStore.Open(NewDisk().Root, new MvccOptions { PageSizeBytes = 1024 });
+        byte[] value = Noise(10_300);
+        for (int round = 0; round < 100; round++)
+            Write(store, 100, (batch, i) => batch.Put(Key(round * 100 + i), value));
+        SimulatedDisk rebuilt = NewDisk();
+
+        using (MvccReadTransaction view = store.BeginRead())
+            StoreRebuild.Begin(view, rebuilt.Root, "copy").Complete();
+
+        Assert.Empty(StoreInspector.Check(rebuilt.Root).Defects);
+    }
+
     [Fact]
     public void A_dump_can_be_opened_inspected_and_restored_like_a_store_file()
     {

@@ -8,11 +8,13 @@ namespace RaftKv.Storage.Mvcc;
 /// <remarks>The file is a valid store only after <see cref="Complete"/>, so the caller must give it a temporary name.</remarks>
 internal sealed class StoreBuilder : IDisposable
 {
+    // All pages are written by bulk loaders, which bypass the cache.
     private const long CacheBytes = 1 << 20;
     private const int WriteBackBytes = 4 << 20;
 
     private readonly TreeStore _store;
     private readonly TreeTransaction _transaction;
+    private readonly FragmentLoader _fragments;
     private readonly byte[] _cell;
     private TreeBulkLoader? _loader;
     private long _writtenBackEnd;
@@ -27,6 +29,7 @@ internal sealed class StoreBuilder : IDisposable
         _transaction = _store.BeginWrite();
         header.Marks.CopyTo(_transaction.Marks);
         _transaction.Marks[MvccMetaField.Carried] = _transaction.Marks[MetaPage.UnpackedMark] = 0;
+        _store.Writer.Values.Loader = _fragments = new FragmentLoader(_store.Pages, _transaction);
         _cell = new byte[header.PageSizeBytes];
     }
 
@@ -60,8 +63,10 @@ internal sealed class StoreBuilder : IDisposable
     public void Complete()
     {
         EndTree();
+        _fragments.Complete();
         _store.Commit(_transaction);
         _isWriting = false;
+        _fragments.Dispose();
         _store.Checkpoint();
         _store.Dispose();
     }
@@ -74,7 +79,10 @@ internal sealed class StoreBuilder : IDisposable
         _loader?.Dispose();
         _loader = null;
         if (_isWriting)
+        {
+            _fragments.Dispose();
             _store.Rollback(_transaction);
+        }
         _isWriting = false;
         _store.Dispose();
     }
@@ -84,14 +92,6 @@ internal sealed class StoreBuilder : IDisposable
         _loader?.Complete();
         _loader?.Dispose();
         _loader = null;
-    }
-
-    private ValueReference WriteValue(ReadOnlySpan<byte> value)
-    {
-        _transaction.BeginChange(usesReserve: false);
-        ValueReference written = _store.Writer.WriteValue(_transaction, value);
-        _transaction.EndChange();
-        return written;
     }
 
     private void Add(in DumpEntry entry)
@@ -108,7 +108,7 @@ internal sealed class StoreBuilder : IDisposable
             throw new InvalidDataException($"an entry of tree {Tree} does not fit in a page");
         entry.Head.CopyTo(_cell);
         if (isRun)
-            WriteValue(entry.Value).Write(_cell.AsSpan(entry.Head.Length));
+            _store.Writer.WriteValue(_transaction, entry.Value).Write(_cell.AsSpan(entry.Head.Length));
         else
             entry.Value.CopyTo(_cell.AsSpan(entry.Head.Length));
         _loader.Add(entry.Key, _cell.AsSpan(0, length), isRun);

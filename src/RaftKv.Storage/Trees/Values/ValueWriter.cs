@@ -10,6 +10,9 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
     // Compression must save this share of a value. Less is not worth the time that every read spends on it.
     private const int SavedShareMin = 8;
 
+    /// <summary>Receives the fragments instead of the tree writer, while a new store is bulk loaded. Otherwise null.</summary>
+    public FragmentLoader? Loader { get; set; }
+
     /// <summary>
     /// Stores a value compressed, as fragments, or both. Returns false and changes nothing if an uncompressed run suits the value best, or if the
     /// store's format has no other form.
@@ -59,7 +62,7 @@ internal sealed class ValueWriter(int pageSizeBytes, FragmentWriter fragments)
 
     private ValueReference Write(TreeTransaction transaction, ReadOnlySpan<byte> stored) => FillsPages(stored.Length)
         ? ValueReference.ToRun(transaction.WriteRun(stored))
-        : ValueReference.ToFragments(fragments.Append(transaction, stored), stored.Length);
+        : ValueReference.ToFragments(Loader?.Append(stored) ?? fragments.Append(transaction, stored), stored.Length);
 
     // Whether a run's last page would waste no more than the headers of fragments and their leaves do, about 3%.
     private bool FillsPages(int length) => (-length & (pageSizeBytes - 1)) <= length / ValueReference.FragmentPagesMax;

@@ -54,6 +54,12 @@ internal sealed record BackupState
     /// <inheritdoc cref="HistoryReplacement.SharedRevision"/>
     public long SharedRevision { get; init; }
 
+    /// <summary>The ID of the encryption key of <see cref="Last"/>, or 0 if it is plain. A new history inherits it.</summary>
+    public long KeyId { get; init; }
+
+    /// <summary>Whether the key has changed since <see cref="Full"/> began, so that the newest state needs more than the current key.</summary>
+    public bool HasMixedKeys { get; init; }
+
     /// <summary>The newest full backup holds nothing that was deleted or overwritten before this revision.</summary>
     public long Erased { get; init; }
 
@@ -94,6 +100,8 @@ internal sealed record BackupState
             };
         }
         if (!reader.Complete)
+            state = state with { KeyId = reader.Fixed(), HasMixedKeys = reader.Byte() != 0 };
+        if (!reader.Complete)
             state = state with { Erased = reader.Varint(long.MaxValue), UnerasedGeneration = reader.Varint(BackupName.IdMask) };
         return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
@@ -115,6 +123,13 @@ internal sealed record BackupState
         writer.Varint(FullAge.Ticks);
         writer.Fixed((long)Origin);
         writer.Varint(SharedRevision);
+        // Without encryption and erasure the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
+        if (KeyId == 0 && !HasMixedKeys && Erased == 0)
+            return;
+        writer.Fixed(KeyId);
+        writer.Byte(HasMixedKeys ? (byte)1 : (byte)0);
+        if (Erased == 0)
+            return;
         writer.Varint(Erased);
         writer.Varint(UnerasedGeneration);
     });
