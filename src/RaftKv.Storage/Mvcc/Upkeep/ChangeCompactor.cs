@@ -69,7 +69,7 @@ internal sealed class ChangeCompactor(VersionWriter writer)
             // Format 2 keeps the change that created a live version, even after an earlier sweep removed the version that it replaced.
             bool hasLeft = entry.IsCarrying ? entry.Kind == ChangeKind.Delete || entry.IsMilestone : revision >= swept;
             if (hasLeft)
-                Keep(entry.CopyKey(versions, ref _key), revision, order, entry);
+                Keep(entry.CopyKey(versions.Reader, versions.Trees, ref _key), revision, order, entry);
             count++;
         }
         if (count == 0)
@@ -98,7 +98,7 @@ internal sealed class ChangeCompactor(VersionWriter writer)
             RevisionEntry entry = RevisionEntry.Parse(value, isRun);
             bool strips = entry.HasReplaced && entry.Replaced.ModRevision < compacted;
             (ChangeKind kind, bool isCarrying, bool isMilestone) = (entry.Kind, entry.IsCarrying, entry.IsMilestone);
-            ReadOnlySpan<byte> key = entry.CopyKey(versions, ref _key);
+            ReadOnlySpan<byte> key = entry.CopyKey(versions.Reader, versions.Trees, ref _key);
             if (strips)
             {
                 writer.StripChange(transaction, (kind, isMilestone), key, (compacted, (int)marks[MvccMetaField.SweepSeenOrder]));
