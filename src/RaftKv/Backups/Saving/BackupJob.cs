@@ -178,7 +178,7 @@ internal sealed class BackupJob
     /// <summary>Returns the verified content of an open file, at the pace of the job.</summary>
     public IEnumerable<ReadOnlyMemory<byte>> ReadFile(string name, Stream bytes) => Paced(BackupFile.Read(name, bytes, _keys));
 
-    public IEnumerable<ReadOnlyMemory<byte>> Paced(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
+    private IEnumerable<ReadOnlyMemory<byte>> Paced(IEnumerable<ReadOnlyMemory<byte>> pieces) => pieces.Select(piece =>
     {
         Step();
         return piece;
