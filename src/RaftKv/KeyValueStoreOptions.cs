@@ -396,6 +396,9 @@ public sealed class KeyValueStoreOptions
 
     internal const int KeyBytesLimit = 32 * 1024;
 
+    /// <summary>Describes the copies of old data that the host keeps for a rollback. An erasure reports them, and does not delete them.</summary>
+    internal Func<IEnumerable<string>>? RollbackCopies { get; init; }
+
     internal BackupKeys ReadBackupKeys() => new(BackupEncryptionKey, PreviousBackupEncryptionKey);
 
     /// <summary>Divides the memory budget among the components.</summary>

@@ -123,7 +123,7 @@ internal sealed class BackupRun
             BackupState state = BackupState.Read(view);
             Site.Target.Keys.RequireOneKey(state, Site.Target);
             return _faults == 0 && state is { Full: { } full, Failure: null, HasMixedKeys: false } && state.GoodRevision == view.Revision
-                && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
+                && state.Erased >= Machine.ErasureRecord.Read(view).Revision && Site.Target.Files.GetValueOrDefault(full)?.IsArchived != true;
         }
         catch (StorageException)
         {

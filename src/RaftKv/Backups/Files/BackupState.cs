@@ -60,6 +60,12 @@ internal sealed record BackupState
     /// <summary>Whether the key has changed since <see cref="Full"/> began, so that the newest state needs more than the current key.</summary>
     public bool HasMixedKeys { get; init; }
 
+    /// <summary>The newest full backup holds nothing that was deleted or overwritten before this revision.</summary>
+    public long Erased { get; init; }
+
+    /// <summary>The last <see cref="Generation"/> whose full backup is older than the erasure at <see cref="Erased"/>.</summary>
+    public long UnerasedGeneration { get; init; }
+
     /// <summary>Reads the state. An unreadable record is treated as empty, which starts a new history.</summary>
     public static BackupState Read(MvccReadTransaction view) => view.GetBlob(Blob.Span) is { } blob ? Decode(blob) : new BackupState();
 
@@ -95,6 +101,8 @@ internal sealed record BackupState
         }
         if (!reader.Complete)
             state = state with { KeyId = reader.Fixed(), HasMixedKeys = reader.Byte() != 0 };
+        if (!reader.Complete)
+            state = state with { Erased = reader.Varint(long.MaxValue), UnerasedGeneration = reader.Varint(BackupName.IdMask) };
         return isKnown && !reader.Failed ? state : new BackupState { Version = record.Version };
     }
 
@@ -115,11 +123,15 @@ internal sealed record BackupState
         writer.Varint(FullAge.Ticks);
         writer.Fixed((long)Origin);
         writer.Varint(SharedRevision);
-        // Without encryption the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
-        if (KeyId == 0 && !HasMixedKeys)
+        // Without encryption and erasure the bytes stay those of earlier builds, which may have to resume a restore that sends this record.
+        if (KeyId == 0 && !HasMixedKeys && Erased == 0)
             return;
         writer.Fixed(KeyId);
         writer.Byte(HasMixedKeys ? (byte)1 : (byte)0);
+        if (Erased == 0)
+            return;
+        writer.Varint(Erased);
+        writer.Varint(UnerasedGeneration);
     });
 
     private static string Text(ref WireReader reader) => Encoding.UTF8.GetString(reader.Bytes().Span);

@@ -22,6 +22,9 @@ internal sealed class FullBackup
     /// <summary>The index of the last log entry that the backup includes.</summary>
     public long Index => _export.Backup.Position.Index;
 
+    /// <inheritdoc cref="BackupState.Erased"/>
+    public long Erased => _export.Backup.ErasedRevision;
+
     /// <summary>Whether the job has failed because this member's store is damaged. Valid once the job has ended.</summary>
     public bool HasFoundDamage { get; private set; }
 

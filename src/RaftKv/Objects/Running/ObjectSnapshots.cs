@@ -161,7 +161,8 @@ internal sealed class ObjectSnapshots<TState>(
     {
         bool leads = host.Node.Status.Raft.Role == Role.Leader;
         bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
-            || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)));
+            || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)))
+            || (HasNewCommands && LastCheckpoint < host.ErasureRequested());
         string? loss = isDue || state.Dropped.Count > 0 || warnings.Has(WarningKind.Dropped) ? FindLoss() : null;
         // No warning is needed while a reachable replica with a fuller schema takes the snapshots.
         bool isCovered = loss is null
@@ -171,7 +172,7 @@ internal sealed class ObjectSnapshots<TState>(
             _storing.Start(() => SnapshotAsync(loss is null ? LastCheckpoint : ObjectEntry.AnyCheckpoint, default));
         if (UntilComparison <= (leads ? TimeSpan.Zero : -SnapshotSchedule.FollowerDelay) && _comparing.IsReady)
             _comparing.Start(CompareAsync);
-        if (_deleting.IsReady && _schedule.TakeTruncation(leads) is > 0 and var revision)
+        if (_deleting.IsReady && _schedule.TakeTruncation(leads, host.ErasureRequested() > 0) is > 0 and var revision)
             _deleting.Start(() => _writer.TruncateAsync(revision));
         if (_deleting.IsReady && _strays is var (since, newest) && host.Node.Time.GetElapsedTime(since) >= host.RequestTimeout)
             DeleteStrays(newest);
