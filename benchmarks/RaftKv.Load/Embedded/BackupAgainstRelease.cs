@@ -1,7 +1,5 @@
 using System.Reflection;
-using RaftKv.Node;
 using RaftKv.Released;
-using RaftKv.Storage.Disk;
 using RaftKv.Transactions;
 
 namespace RaftKv.Load.Embedded;
@@ -78,7 +76,7 @@ internal sealed class BackupAgainstRelease : IMeasurement
             if (overwrites > 0)
                 await store.CompactAsync(revision);
         }
-        long transfer = TransferBytes(member);
+        long transfer = await TransferBytesAsync(member);
         long backup = await BackupBytesAsync(member.DataDirectory, Path.Combine(root, "backups"));
         Directory.Delete(root, recursive: true);
 
@@ -101,15 +99,13 @@ internal sealed class BackupAgainstRelease : IMeasurement
         return value;
     }
 
-    private static long TransferBytes(KeyValueStoreOptions member)
+    // A single-file backup and a state transfer are the same dump of the store.
+    private static async Task<long> TransferBytesAsync(KeyValueStoreOptions member)
     {
-        using KeyValueStateMachine machine = KeyValueStateMachine.Open(OsDirectory.Open(Path.Combine(member.DataDirectory!, "store")), member);
-        using IMachineSnapshot snapshot = ((IFormatAwareSnapshots)machine).OpenSnapshot(activeFormat: int.MaxValue);
-        byte[] piece = new byte[1 << 20];
-        long bytes = 0;
-        while (snapshot.Read(bytes, piece) is > 0 and var count)
-            bytes += count;
-        return bytes;
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(member);
+        using MemoryStream dump = new();
+        await store.BackupAsync(dump);
+        return dump.Length;
     }
 
     private static async Task<long> BackupBytesAsync(string member, string folder)

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using RaftKv.Backups;
 using RaftKv.Backups.Buckets;
 using RaftKv.Backups.S3;
+using RaftKv.Encryption;
 using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Tests.Network.Buckets;
@@ -105,7 +106,7 @@ public sealed class ServiceRuleTests
         ManualTime time = new();
         using MockBucket bucket = new(service);
         ((BucketTarget)bucket.Target).Time = time;
-        BackupJob job = new(bucket.Target, null!, new BackupThreads(time));
+        BackupJob job = new(bucket.Target, BackupKeys.None, null!, new BackupThreads(time));
         List<TimeSpan> stalls = [];
         bucket.Received = bytes =>
         {
