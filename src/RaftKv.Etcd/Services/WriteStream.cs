@@ -20,7 +20,7 @@ internal sealed class WriteStream(
 {
     private const int UnansweredMax = 4096;
 
-    // A write's memory as a multiple of its size. It exists as bytes, a message, a command and a proposal, and the objects that await it add more.
+    // A pending write uses about this many times its size in memory: as bytes, a message, a command, a proposal and the objects that await it.
     private const int Copies = 12;
     private const int WriteBytes = 1024;
 

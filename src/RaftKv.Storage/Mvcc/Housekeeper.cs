@@ -9,9 +9,8 @@ namespace RaftKv.Storage.Mvcc;
 /// </summary>
 internal sealed class Housekeeper(MvccStore owner, TreeStore store, bool shrinksAtRest)
 {
-    // The most consecutive shrink rounds without effect. A round shortens the file one checkpoint later, or two if the free list is at the file's
-    // end. If the file then has not reached a new minimum since the last sweep, an old reader or a busy writer is blocking it. Shrinking then slows
-    // to one round per regular checkpoint.
+    // After this many consecutive rounds that do not make the file smaller, shrinking slows to one round per regular checkpoint. A round takes up to
+    // two checkpoints to have an effect, so a longer wait means that an old reader or a busy writer is in the way.
     private const int FutileRoundsMax = 3;
 
     // Removing a value's fragments copies several pages, and the copies of one slice must fit the reserve.

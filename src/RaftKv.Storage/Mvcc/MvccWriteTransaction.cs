@@ -193,7 +193,7 @@ public sealed class MvccWriteTransaction : IDisposable
         return LeaseIndex.KeysOf(Versions, lease, [.. after, 0], bytesMax);
     }
 
-    /// <summary>A named blob, this batch included, or null.</summary>
+    /// <summary>Returns the blob with this name, or null if there is none. It sees this batch's uncommitted writes.</summary>
     public byte[]? GetBlob(ReadOnlySpan<byte> name)
     {
         ThrowIfEnded();

@@ -26,7 +26,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     private static readonly TimeSpan _pauseMax = TimeSpan.FromMilliseconds(500);
 
     private readonly WriteSession _session = new(node.DrawNumber);
-    private readonly WriterPool _writers = new();
+    private readonly WireWriterPool _writers = new();
     private volatile bool _hasWaited;
 
     // The total size of the large commands that are encoded and still await their results.

@@ -44,7 +44,7 @@ internal sealed class WriteSession(Func<long> draw)
         }
     }
 
-    /// <summary>Frees a write's slot. If the write is still in flight, it is applied before the slot's next write or not at all.</summary>
+    /// <summary>Frees a write's slot for reuse. This is safe while the write is in flight: it is never applied after the slot's next write.</summary>
     /// <param name="stamp">The write's stamp.</param>
     /// <param name="wasAnswered">Whether the state machine returned a result for the write.</param>
     public void Return(in SessionStamp stamp, bool wasAnswered)

@@ -1,7 +1,7 @@
 namespace RaftKv.Commands;
 
 /// <summary>A pool of command writers and their buffers. Thread-safe.</summary>
-internal sealed class WriterPool
+internal sealed class WireWriterPool
 {
     // One for each write in flight, up to 4 MiB in total.
     private const int WritersMax = 1024;

@@ -3,7 +3,8 @@ using RaftKv.Machine;
 
 namespace RaftKv.Leases;
 
-/// <summary>A leader's leases, by ID and by the time at which each must be logged or expired. Not thread-safe: the keeper's lock guards it.</summary>
+/// <summary>A leader's leases, indexed by ID and by the time of their next action: writing the deadline to the log, or expiring.</summary>
+/// <remarks>It is not thread-safe. The keeper's lock guards it.</remarks>
 internal sealed class LeaseTable
 {
     private const int OutdatedPlacesMin = 1024;

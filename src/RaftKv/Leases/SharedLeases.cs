@@ -6,7 +6,8 @@ namespace RaftKv.Leases;
 
 /// <summary>Gives keys a time to live by attaching them to leases that many keys share (docs/internals/key-value-layer.md).</summary>
 /// <remarks>
-/// A time to live is rounded up to whole steps. Its lease is one step longer and takes new keys for one step, so it outlasts each of them.
+/// A time to live is rounded up to a multiple of an interval, the step. Keys with the same rounded time share a lease. The lease accepts new keys
+/// for one step, and lasts one step longer than the rounded time, so no key expires early.
 /// </remarks>
 /// <param name="leases">The cluster's leases.</param>
 /// <param name="time">The writer's clock.</param>

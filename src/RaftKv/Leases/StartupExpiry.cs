@@ -26,7 +26,7 @@ internal sealed class StartupExpiry(OpeningNode node, StoreReader reader, LeaseR
         {
             Task attempt = Join(out bool isOwn);
             await Task.WhenAny(attempt).WaitAsync(cancellationToken).InPlace();
-            // Retry once after a failed attempt that another call started, because that attempt used only a part of this call's timeout.
+            // Throw, unless another call started the failed attempt. This call then has time left, and retries once.
             if (isOwn || !mayRetry)
                 await attempt.InPlace();
         }

@@ -7,7 +7,7 @@ using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Machine;
 
-/// <summary>A slice of the store as of one batch. The store is neither replaced nor closed while it is open.</summary>
+/// <summary>A slice of the store as of one batch. While the slice is open, the store is neither replaced nor closed.</summary>
 /// <remarks>
 /// Slices cover the keys and their history (<see cref="MvccReadTransaction.HashSlice"/>), and then the blobs: leases, records and sessions. A
 /// position among the blobs is the byte 3, followed by the name of the preceding blob. Each name and blob is hashed with a 4-byte little-endian

@@ -32,7 +32,7 @@ internal sealed class WatchHub(StoreReader reader, RevisionSignal signal, StoreM
     private KeyPages? _pages;
     private long _reads;
 
-    // The window cannot be extended back before this revision, because the changes in between do not fit.
+    // The oldest revision to which the cache of recent changes can be extended. Older changes would exceed its size limit.
     private long _unreachable;
 
     /// <summary>The number of active watches.</summary>

@@ -48,7 +48,7 @@ public sealed class RemovalTests
     [InlineData(4, true, true)]
     [InlineData(4, false, false)]
     [InlineData(0, true, false)]
-    public void A_rebuilding_member_without_a_leader_queries_the_members_and_accepts_a_committed_removal(
+    public void A_leaderless_rebuilding_member_asks_its_peers_whether_it_was_removed(
         long index, bool isCommitted, bool believes)
     {
         ScriptedMember member = new(isDistrusted: true);

@@ -45,7 +45,7 @@ public sealed class ApplyDelayTests : IApplyHints, IDisposable
     }
 
     [Fact]
-    public void After_a_read_no_entry_is_delayed_until_the_quiet_time_has_passed()
+    public void A_read_suspends_the_apply_delay_for_the_quiet_time()
     {
         Stream(4, Millisecond);
         _wasRead = true;

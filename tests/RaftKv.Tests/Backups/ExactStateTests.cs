@@ -31,7 +31,7 @@ public sealed class ExactStateTests
     }
 
     [Fact]
-    public async Task A_restored_revision_has_the_last_users_that_were_saved_at_that_revision()
+    public async Task Restoring_a_revision_includes_user_changes_made_before_the_next_revision()
     {
         await using Site site = new();
         KeyValueStore store = await site.OpenAsync(site.Backup);

@@ -99,7 +99,7 @@ internal sealed class PageBitmap
         throw new InvariantViolationException("the bitmap's count and its bits agree");
     }
 
-    /// <summary>Takes the lowest <paramref name="length"/> consecutive set pages that end before a page. Returns 0 if there are none.</summary>
+    /// <summary>Clears the first run of set bits that ends below page <paramref name="before"/>. Returns its first page, or 0 for none.</summary>
     public uint TakeRun(uint length, uint before)
     {
         if (Count < length)

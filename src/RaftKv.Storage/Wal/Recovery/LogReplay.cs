@@ -118,7 +118,7 @@ internal sealed class LogReplay
             AddLost(segment, record.Offset, group, header.Index - lost, header.Index - 1);
         CheckStates(group, header.States);
 
-        // The earlier entries were in segments that have been released, so the group's earlier bounds no longer matter.
+        // Restart the group's log at an entry below its first index. The entries before it were in segments that have been released.
         if (header.Index < group.First)
             group.Reset(header.Index - 1);
         if (header.Index > group.Last + 1 && !group.IsEmpty)

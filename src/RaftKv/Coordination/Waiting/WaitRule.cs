@@ -9,7 +9,7 @@ internal abstract class WaitRule
     public static WaitRule Exclusive { get; } = new ExclusiveRule();
 
     /// <summary>Any number of holders with this rule, unless an older key belongs to a caller with another rule.</summary>
-    public static WaitRule Shared { get; } = new SharedRule();
+    public static WaitRule Shared { get; } = new SharedLockRule();
 
     /// <summary>Any number of holders, without waiting.</summary>
     public static WaitRule Unlimited { get; } = new UnlimitedRule();
@@ -60,7 +60,7 @@ internal abstract class WaitRule
 
     // A shared holder that had to read many keys rewrites its own key. A shared key with a version above 1 thus proves that no older key is
     // exclusive, so later callers can stop reading there.
-    private sealed class SharedRule : WaitRule
+    private sealed class SharedLockRule : WaitRule
     {
         public override ReadOnlyMemory<byte> Value => SharedValue;
 
