@@ -79,11 +79,20 @@ public static class StoreRecovery
         long revision = 0;
         try
         {
-            using DecryptingStream content = new(backup, EncryptedFormat.SingleFileName, options.ReadBackupKeys(), "The backup");
+            BackupKeys keys = options.ReadBackupKeys();
+            DecryptingStream Decrypt() => new(backup, EncryptedFormat.SingleFileName, keys, "The backup");
+            if (backup.CanSeek)
+            {
+                // Refuse a wrong key before the directory changes. Rewind, so that the caller can use the stream again if the directory is refused.
+                long start = backup.Position;
+                Decrypt().Dispose();
+                backup.Position = start;
+            }
             // After a failure, the directory keeps its bootstrap marker, so that a member cannot start in it with an empty store.
             ClusterRecovery.Found(options.ForNode(), directory =>
             {
-                Copy(content, directory);
+                using (DecryptingStream content = Decrypt())
+                    Copy(content, directory);
                 using MvccStore store = RestoredDirectory.Complete(MvccStore.Open(directory, Small), options, revisionBump);
                 revision = store.Revision;
                 return Position(store);
