@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
@@ -27,6 +28,9 @@ public sealed class LongReadTests
             attestationInterval: TimeSpan.FromHours(1), cacheBytes: CacheBytes,
             openStorage: path => new HangingDirectory(OsDirectory.Open(path), hangs, goOn) { SlowBytes = slow });
         KeyValueStore leader = trio.Stores[await trio.UntilLeaderAsync()];
+        // The writer would read an earlier value from the disk too, to pack it.
+        await Until.True(
+            () => trio.Stores.All(store => store.Objects.Node.Status.ActiveFormat.Machine == MachineFormat.Newest), "the newest format is active");
         byte[] value = [.. slow, .. Incompressible.Bytes(CacheBytes)];
         await trio.UntilReachedAsync((await leader.PutAsync("large"u8.ToArray(), value)).Revision);
         // Only now, because a follower that lags gets the value from the leader's log file.

@@ -14,7 +14,8 @@ public sealed class SameNodeIdTests
     [Fact]
     public async Task A_duplicate_process_in_a_running_cluster_is_rejected_and_both_processes_report_it()
     {
-        await using TestCluster cluster = new(3) { RequestTimeout = TimeSpan.FromSeconds(30) };
+        // The term is compared below, so a busy machine must not cause an election.
+        await using TestCluster cluster = new(3) { RequestTimeout = TimeSpan.FromSeconds(30), TickInterval = TimeSpan.FromMilliseconds(100) };
         await cluster.StartAllAsync();
         await cluster[2].ProposeAsync(BitConverter.GetBytes(1), Token);
         await Until.True(() => cluster.Nodes.All(node => node.Leader is not null), "all members know the leader");
