@@ -76,6 +76,25 @@ public sealed class BackupEncryptionTests : IDisposable
         Assert.DoesNotContain(Key, output, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("RAFTKV_BACKUP_ENCRYPTION_KEY", false)]
+    [InlineData("ETCD_BACKUP_ENCRYPTION_KEY", false)]
+    [InlineData("RaftKv__BackupEncryptionKey", false)]
+    [InlineData("RAFTKV_PREVIOUS_BACKUP_ENCRYPTION_KEY_FILE", false)]
+    [InlineData("ETCD_PREVIOUS_BACKUP_ENCRYPTION_KEY", true)]
+    [InlineData("ETCD_BACKUP_ENCRYPTION_KEY_FILE", true)]
+    public async Task The_server_refuses_a_key_in_a_variable_that_it_does_not_read(string variable, bool hasFile)
+    {
+        File.WriteAllText(PathOf("etcd.yml"), $"data-dir: '{PathOf("data")}'");
+
+        (int exitCode, string output) = await TestServer.RunAsync(
+            new Dictionary<string, string> { [variable] = Key }, hasFile ? $"--config-file={PathOf("etcd.yml")}" : $"--data-dir={PathOf("data")}");
+
+        Assert.NotEqual(0, exitCode);
+        Assert.Contains($"{variable} would be ignored, so the server would run without", output, StringComparison.Ordinal);
+        Assert.DoesNotContain(Key, output, StringComparison.Ordinal);
+    }
+
     public void Dispose() => _folder.Dispose();
 
     private static async Task<string> RefuseAsync(string message, params string[] arguments)

@@ -7,8 +7,8 @@ namespace RaftKv.Cli.Settings;
 /// <summary>The options for the backup encryption keys, of the server and of every command that reads or writes backups.</summary>
 internal sealed class BackupKeyFiles(IDictionary variables)
 {
-    private const string Current = "backup-encryption-key-file";
-    private const string Previous = "previous-backup-encryption-key-file";
+    public const string Current = "backup-encryption-key-file";
+    public const string Previous = "previous-backup-encryption-key-file";
 
     private readonly Option<string?> _current = new($"--{Current}") { Description = "a file with the key of encrypted backups" };
     private readonly Option<string?> _previous = new($"--{Previous}") { Description = "a file with the key from before a rotation" };

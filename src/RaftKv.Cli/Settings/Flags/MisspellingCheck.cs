@@ -1,3 +1,5 @@
+using System.Collections;
+
 namespace RaftKv.Cli.Settings;
 
 /// <summary>
@@ -19,17 +21,39 @@ internal static class MisspellingCheck
         string[] names = [.. flags.Where(name => !values.IsSet(name)), ClientSection, PeerSection];
         foreach ((string skipped, string reason) in values.PassedOver)
         {
-            bool isVariable = skipped.StartsWith("ETCD_", StringComparison.Ordinal)
-                || skipped.StartsWith("RAFTKV_", StringComparison.OrdinalIgnoreCase);
-            string letters = Letters(isVariable ? skipped.Split('_', 2)[1] : skipped);
+            string letters = SettingLetters(skipped);
             if (Array.Find(names, name => IsNear(letters, Letters(name))) is { } meant)
             {
                 throw new SettingsException($"{skipped} would be ignored ({reason}), but looks like a "
                     + $"{(IsOfBackups(meant) ? "backup" : "security")} setting; "
-                    + $"write {(isVariable ? Flag.Variable(meant) : meant)}, or remove it");
+                    + $"write {(IsVariable(skipped) ? Flag.Variable(meant) : meant)}, or remove it");
             }
         }
     }
+
+    /// <summary>Refuses a backup encryption key in a form that the server does not read, because the backups would be plain.</summary>
+    /// <exception cref="SettingsException">Such a key is given, and its flag is not set.</exception>
+    public static void RequireNoKeySkipped(FlagValues values, IDictionary environment)
+    {
+        IEnumerable<string> variables = environment.Keys.OfType<string>()
+            .Where(name => IsVariable(name) && !string.IsNullOrWhiteSpace(environment[name] as string)).Order();
+        string[] skipped = [.. variables, .. values.PassedOver.Select(static setting => setting.Name)];
+        foreach (string flag in ((string[])[BackupKeyFiles.Current, BackupKeyFiles.Previous]).Where(flag => values.Path(flag) is null))
+        {
+            string wanted = Letters(flag);
+            if (Array.Find(skipped, name => SettingLetters(name) is var given && (IsNear(given, wanted) || IsNear($"{given}FILE", wanted)))
+                is { } found)
+            {
+                throw new SettingsException($"{found} would be ignored, so the server would run without that backup encryption key; put the key in "
+                    + $"a file and give its path as {(values.File is null ? $"--{flag} or {Flag.Variable(flag)}" : $"{flag} in {values.File}")}");
+            }
+        }
+    }
+
+    private static bool IsVariable(string name) =>
+        name.StartsWith("ETCD_", StringComparison.Ordinal) || name.StartsWith("RAFTKV_", StringComparison.OrdinalIgnoreCase);
+
+    private static string SettingLetters(string name) => Letters(IsVariable(name) ? name.Split('_', 2)[1] : name);
 
     private static bool IsOfBackups(string name) => name.Split('-')[0] is "backup" or "restore";
 

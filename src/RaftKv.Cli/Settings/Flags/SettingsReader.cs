@@ -20,6 +20,7 @@ internal static class SettingsReader
             ReadEnvironment(environment, values);
             PassOverMisprefixed(environment, values);
             MisspellingCheck.RequireNoneSkipped(values);
+            MisspellingCheck.RequireNoKeySkipped(values, environment);
             return values;
         }
         FlagValues filed = ConfigFile.Read(file);
@@ -32,6 +33,7 @@ internal static class SettingsReader
             if (Variable(environment, Flag.Variable(name)).Length > 0)
                 filed.PassedOver.Add((Flag.Variable(name), "only the configuration file is used"));
         }
+        MisspellingCheck.RequireNoKeySkipped(filed, environment);
         return filed;
     }
 
