@@ -171,7 +171,10 @@ internal static class OptionsCheck
         bool isLocal = options.Connections is null && (listens is null || IPAddress.IsLoopback(listens.Address))
             && options.PeerList?.IsLoopback != false;
         if (options.Peers is not null && options.PeerList is null)
-            yield return $"Peers is '{options.Peers}', but must be names or addresses with ports, such as orders.shop.svc:7001 or [fd00::1]:7001.";
+        {
+            yield return $"Peers is '{SecretText.Show($"{options.Peers}")}', but must be names or addresses with ports, such as "
+                + "orders.shop.svc:7001 or [fd00::1]:7001.";
+        }
         else if (options.Peers is null && listens is null && options.Connections is null)
             yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
         else if (!isLocal && options.SharedSecret is null && options.Certificates is null)

@@ -113,6 +113,9 @@ public sealed class OptionsTests
     [InlineData("Memebers=x", "RaftKv:Memebers is not a RaftKv option. Did you mean Members?")]
     [InlineData("Backup=saved", "RaftKv:Backup is 'saved', but must be a section; write RaftKv:Backup:Folder.")]
     [InlineData("Backup:Foldr=saved", "RaftKv:Backup:Foldr is not a RaftKv option. Did you mean Folder?")]
+    [InlineData("Backup:EncryptionKey=a", "RaftKv:Backup:EncryptionKey is not a RaftKv option. Did you mean RaftKv:BackupEncryptionKey?")]
+    [InlineData("Backup=/var/backups/orders-in-production", "RaftKv:Backup is '/var/backups/orders-in-production', but must be a section; "
+        + "write RaftKv:Backup:Folder.")]
     [InlineData("Backup:Keep=2", "RaftKv:Backup needs either a Folder or a Target.")]
     [InlineData("Backup:Folder=saved Backup:Keep=0", "RaftKv:Backup:Keep is 0, but must be 1 or more.")]
     [InlineData("Restore:Folder=saved Restore:Time=12:00", "RaftKv:Restore:Time is '12:00', but must be a time with its zone, such as "
@@ -136,6 +139,36 @@ public sealed class OptionsTests
             .ToDictionary(pair => pair[0], pair => (string?)pair[1]);
 
         Assert.Equal(said, Setup(pairs).FindMistakes()[0]);
+    }
+
+    [Theory]
+    [InlineData("/run/secrets/raftkv/backup-encryption-key", true)]
+    [InlineData("/Users/alice/Secrets/BackupEncryptionKey", true)]
+    [InlineData("secrets/raftkv/backup-encryption-key.txt", true)]
+    [InlineData(@"C:\ProgramData\Shop\Backup Encryption Key", true)]
+    [InlineData("/k3Zq/8vTn1xWb0yLr5/HdC7mPa2uEj9sGf4oYi6QtA=", false)]
+    [InlineData("//3Zq/8vTn1xWb0yLr5/HdC7mPa2uEj9", false)]
+    public void A_path_is_refused_as_the_backup_key_but_base64_with_slashes_is_accepted(string key, bool isPath)
+    {
+        string said = string.Concat(Setup(new() { ["BackupEncryptionKey"] = key }).FindMistakes());
+
+        Assert.Equal(isPath, said.Contains("looks like the path of a file", StringComparison.Ordinal));
+        Assert.DoesNotContain(key, said, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08")]
+    [InlineData("/k3Zq/8vTn1xWb0yLr5/HdC7mPa2uEj9/Gf4oYi6QtA=")]
+    [InlineData("correct-horse-battery-staple-and-more")]
+    public void A_secret_in_the_wrong_setting_is_not_printed(string secret)
+    {
+        foreach (string key in (string[])["Backup", "Backup:Keep", "Restore:Time", "NodeId", "RequestTimeout", "Listen", "JoinThrough", "Members"])
+        {
+            string said = string.Concat(Setup(new() { [key] = secret }).FindMistakes());
+
+            Assert.Contains("(not shown, as it may be a secret)", said, StringComparison.Ordinal);
+            Assert.DoesNotContain(secret, said, StringComparison.Ordinal);
+        }
     }
 
     [Theory]

@@ -27,7 +27,7 @@ internal static class OptionReader
     {
         if (!Setters.TryGetValue(name, out Func<RaftKvClientOptions, string, string?>? set))
             return $"is not a client option. The options are {string.Join(", ", Setters.Keys)}.";
-        return set(options, value) is { } wanted ? $"is '{value}', but must be {wanted}." : null;
+        return set(options, value) is { } wanted ? $"is '{SecretText.Show(value)}', but must be {wanted}." : null;
     }
 
     private static Func<RaftKvClientOptions, string, string?> Text(Action<RaftKvClientOptions, string> set) => (options, value) =>

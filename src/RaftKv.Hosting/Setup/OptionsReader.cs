@@ -47,7 +47,7 @@ internal static class OptionsReader
             else if (setting.Key.Equals(nameof(RaftKvOptions.Restore), StringComparison.OrdinalIgnoreCase))
                 options.Restore = ReadGroup(options, options.Restore, setting);
             else if (!isOther(setting.Key))
-                options.Unreadable.Add(Unknown(setting, Keys));
+                options.Unreadable.Add(Unknown(setting, Nearest(setting.Key, Keys)));
         }
     }
 
@@ -57,11 +57,11 @@ internal static class OptionsReader
     {
         Dictionary<string, SettingRow> known = Settable(SettingTable<T>.Rows);
         if (!string.IsNullOrEmpty(section.Value))
-            options.Unreadable.Add($"{section.Path} is '{UrlText.Redact(section.Value)}', but must be a section; write {section.Path}:Folder.");
+            options.Unreadable.Add($"{section.Path} is '{SecretText.Show(section.Value)}', but must be a section; write {section.Path}:Folder.");
         foreach (IConfigurationSection setting in section.GetChildren())
         {
             if (!known.TryGetValue(setting.Key, out SettingRow? option))
-                options.Unreadable.Add(Unknown(setting, known.Keys));
+                options.Unreadable.Add(Unknown(setting, Outside(options, section, setting) ?? Nearest(setting.Key, known.Keys)));
             else if (!string.IsNullOrEmpty(setting.Value) || setting.GetChildren().Any())
                 Set(options, group ??= new T(), option, setting, root: null);
         }
@@ -71,8 +71,15 @@ internal static class OptionsReader
     private static Dictionary<string, SettingRow> Settable(IEnumerable<SettingRow> options) =>
         options.Where(static option => Types.ContainsKey(option.Type)).ToDictionary(static option => option.Name, StringComparer.OrdinalIgnoreCase);
 
-    private static string Unknown(IConfigurationSection setting, IEnumerable<string> names) =>
-        $"{setting.Path} is not a RaftKv option. Did you mean {Nearest(setting.Key, names)}?";
+    private static string Unknown(IConfigurationSection setting, string meant) => $"{setting.Path} is not a RaftKv option. Did you mean {meant}?";
+
+    // Finds an option that is named after a group but is not in it, such as BackupEncryptionKey for Backup:EncryptionKey.
+    private static string? Outside(RaftKvOptions options, IConfigurationSection group, IConfigurationSection setting)
+    {
+        string Bare(string name) => name.Replace(group.Key, "", StringComparison.OrdinalIgnoreCase);
+        return Names.Where(name => Bare(name) != name && Bare(name).Equals(Bare(setting.Key), StringComparison.OrdinalIgnoreCase))
+            .Select(name => $"{options.Section}:{name}").FirstOrDefault();
+    }
 
     private static void Set(RaftKvOptions options, object owner, SettingRow option, IConfigurationSection setting, IConfiguration? root)
     {
@@ -86,7 +93,7 @@ internal static class OptionsReader
         else if (!string.IsNullOrEmpty(text) && parse(isSize ? ValueText.InBytes(text) : text) is { } value)
             option.Property.SetValue(owner, value);
         else if (!string.IsNullOrEmpty(text))
-            options.Unreadable.Add($"{setting.Path} is '{text}', but must be {(isSize ? ValueText.SizeWanted : wanted)}.");
+            options.Unreadable.Add($"{setting.Path} is '{SecretText.Show(text)}', but must be {(isSize ? ValueText.SizeWanted : wanted)}.");
         else if (!isList && setting.GetChildren().Any())
             options.Unreadable.Add($"{setting.Path} is a section or an array, but must be {wanted}.");
     }

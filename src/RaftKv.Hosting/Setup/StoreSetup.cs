@@ -140,7 +140,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             return null;
         if (Local(given) is { } listen)
             return listen;
-        _mistakes.Add($"{Key(name)} is '{text}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
+        _mistakes.Add($"{Key(name)} is '{SecretText.Show(text)}', but must be an IP address of this machine with a port, such as 0.0.0.0:7001.");
         return null;
     }
 
@@ -158,7 +158,7 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
             return null;
         if (AddressText.Parse(text) is { } address)
             return address;
-        _mistakes.Add($"{Key(name)} is '{text}', but must be {AddressText.Wanted}.");
+        _mistakes.Add($"{Key(name)} is '{SecretText.Show(text)}', but must be {AddressText.Wanted}.");
         return null;
     }
 

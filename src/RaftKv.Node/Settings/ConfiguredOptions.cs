@@ -115,7 +115,7 @@ internal sealed class ConfiguredOptions
 
     private T Refuse<T>(IConfigurationSection section, string text, string wanted, T otherwise)
     {
-        _mistakes[section.Path] = $"{section.Path} is '{text}', but must be {wanted}.";
+        _mistakes[section.Path] = $"{section.Path} is '{SecretText.Show(text)}', but must be {wanted}.";
         return otherwise;
     }
 }

@@ -32,6 +32,8 @@ internal sealed class BackupKeys
     public static string? Mistake(string setting, string? key) => key switch
     {
         null => null,
+        _ when SecretText.IsPath(key) => $"{setting} looks like the path of a file, but must be the key itself. An application reads the file with "
+            + "File.ReadAllText(path) or AddKeyPerFile, and raftkv takes the path as --backup-encryption-key-file.",
         _ when key.Trim().Length < LengthMin => $"{setting} must have {LengthMin} characters or more. Generate a key with 'openssl rand -hex 32'.",
         _ when SecretCheck.IsPlaceholder(key) =>
             $"{setting} looks like a placeholder. Check that the variable was expanded, or generate a key with 'openssl rand -hex 32'.",

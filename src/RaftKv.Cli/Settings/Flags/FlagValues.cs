@@ -16,7 +16,8 @@ internal sealed class FlagValues
 
     /// <exception cref="SettingsException">The text is not a valid time.</exception>
     public static DateTimeOffset? Time(string flag, string? text) =>
-        text is null ? null : TimestampText.Parse(text) ?? throw new SettingsException($"{flag} is \"{text}\", but must be {TimestampText.Wanted}");
+        text is null ? null
+        : TimestampText.Parse(text) ?? throw new SettingsException($"{flag} is \"{SecretText.Show(text)}\", but must be {TimestampText.Wanted}");
 
     public bool IsSet(string name) => _set.ContainsKey(FlagTable.All[name].Name);
 

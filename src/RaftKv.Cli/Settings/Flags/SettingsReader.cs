@@ -14,7 +14,7 @@ internal static class SettingsReader
         FlagValues values = new();
         string[] stray = ReadCommandLine(args, values);
         if (stray.Length > 0)
-            throw new SettingsException($"'{UrlText.Redact(stray[0])}' is not a valid flag");
+            throw new SettingsException($"'{SecretText.Show(stray[0])}' is not a valid flag");
         if ((values.Path("config-file") ?? Variable(environment, "ETCD_CONFIG_FILE")) is not { Length: > 0 } file)
         {
             ReadEnvironment(environment, values);
@@ -59,8 +59,8 @@ internal static class SettingsReader
             if (values.Set(flag, value) is { } mistake)
             {
                 throw new UsageException(flag.Kind == FlagKind.Switch
-                    ? $"invalid boolean value \"{value}\" for -{parts[0]}: {mistake}"
-                    : $"invalid value \"{UrlText.Redact(value)}\" for flag -{parts[0]}: {mistake}");
+                    ? $"invalid boolean value \"{SecretText.Show(value)}\" for -{parts[0]}: {mistake}"
+                    : $"invalid value \"{SecretText.Show(value)}\" for flag -{parts[0]}: {mistake}");
             }
         }
         return [];
@@ -90,7 +90,7 @@ internal static class SettingsReader
             }
             else if (values.Set(flag, value) is { } mistake)
             {
-                throw new SettingsException($"invalid value \"{UrlText.Redact(value)}\" for {name}: {mistake}");
+                throw new SettingsException($"invalid value \"{SecretText.Show(value)}\" for {name}: {mistake}");
             }
         }
     }

@@ -96,7 +96,7 @@ internal sealed class BackupCatalog(BackupReader place)
         IEnumerable<string> all = Histories.Select(static history =>
             $"{BackupName.Describe(history.Id)} (revision {history.Head.Revision} of {BackupName.Describe(history.Head.Time)}"
             + (history.Fulls.Count == 0 ? ", without a full backup)" : ")"));
-        throw Refusal($"{place} holds the backups of {(string.IsNullOrEmpty(named) ? "several clusters" : $"no cluster {named}")}. "
+        throw Refusal($"{place} holds the backups of {(string.IsNullOrEmpty(named) ? "several clusters" : $"no cluster {SecretText.Show(named)}")}. "
             + $"Name one of these as the history to restore (--history, or Restore:History): {string.Join(", ", all)}.");
     }
 

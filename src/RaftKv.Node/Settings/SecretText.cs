@@ -1,0 +1,37 @@
+using System.Text.RegularExpressions;
+
+namespace RaftKv;
+
+/// <summary>Tells secrets from ordinary setting values by their form, because users put each in the place of the other.</summary>
+internal static partial class SecretText
+{
+    private const int OpaqueLengthMin = 20;
+    private const int PhraseLengthMin = 32;
+
+    /// <summary>Returns an invalid value for an error message, or a note in its place if it may be a secret.</summary>
+    public static string Show(string value)
+    {
+        string shown = UrlText.Redact(value);
+        return IsOpaque(shown) ? "(not shown, as it may be a secret)" : shown;
+    }
+
+    /// <summary>Whether a text is evidently a path. Random base64 has slashes too, but matches less than once in ten million keys.</summary>
+    public static bool IsPath(string text) => PathForm().IsMatch(text.Trim());
+
+    private static bool IsOpaque(string text)
+    {
+        if (text.Length < OpaqueLengthMin || !text.Any(char.IsLetter) || IsPath(text))
+            return false;
+        // Long ordinary values are addresses, lists of addresses, URLs and times.
+        bool isStructured = text.AsSpan().ContainsAny('.', ':') && text.All(static c => char.IsLetterOrDigit(c) || @".:,;=/\[] +-_".Contains(c));
+        bool isMixed = text.Any(char.IsUpper) && text.Any(char.IsLower) && text.Any(char.IsDigit);
+        return LongRun().IsMatch(text) || (!isStructured && (isMixed || text.Length >= PhraseLengthMin));
+    }
+
+    // Matches a rooted path with a character that base64 lacks, one that begins with two words, and any path in lowercase.
+    [GeneratedRegex(@"^(?=.*[-._\\: ~])(~|\.\.?|[A-Za-z]:)?[/\\][-\w./\\ ]+$|^(/[A-Za-z][a-z]{2,}){2}/|^[-a-z0-9._]*(/[-a-z0-9._]+)+$")]
+    private static partial Regex PathForm();
+
+    [GeneratedRegex("[A-Za-z0-9+]{20}")]
+    private static partial Regex LongRun();
+}
