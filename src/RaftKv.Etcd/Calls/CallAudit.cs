@@ -45,13 +45,33 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
             _trail.Record(entry, AuditResult.Succeeded, response is TxnResponse { Succeeded: false } ? "the failure branch ran" : "");
     }
 
-    /// <summary>Records a call that has failed, perhaps before <see cref="Begin"/>. A lack of permission is recorded for exempt calls too.</summary>
+    /// <summary>Records a call that has failed, perhaps before <see cref="Begin"/>. A denial is recorded for exempt calls too.</summary>
     public void Fail(AuditEntry? entry, ServerCallContext context, object? request, Status status)
     {
-        entry ??= status.StatusCode == StatusCode.PermissionDenied ? Describe(context, request, isKeyWrite: false) : Begin(context, request);
+        if (entry is null or { IsKeyWrite: true } && ResultOf(status) == AuditResult.Denied && !IsOperatorAction(context, request))
+        {
+            Deny(context, request, status, entry?.User);
+            return;
+        }
+        entry ??= Begin(context, request);
         // Do not record the message of an unexpected error, because it may quote a value.
         if (entry is not null)
             _trail.Record(entry, ResultOf(status), status.StatusCode == StatusCode.Unknown ? nameof(StatusCode.Unknown) : status.Detail);
+    }
+
+    /// <summary>Records the denial of an application's call or of one watch. A stale token is routine, because the client logs in again.</summary>
+    /// <param name="context">The call.</param>
+    /// <param name="request">The denied request, or null if it is unknown.</param>
+    /// <param name="status">The error.</param>
+    /// <param name="user">The user who was admitted earlier, or null to identify the caller now.</param>
+    public void Deny(ServerCallContext context, object? request, Status status, string? user)
+    {
+        bool isStale = user is null && (status.Detail == EtcdStatus.AuthRevisionOld.Detail
+            || (status.Detail == EtcdStatus.InvalidToken.Detail && access.HasExpiredToken(context)));
+        if (!isStale)
+            _trail.Record(Describe(context, request, isKeyWrite: false, user), AuditResult.Denied, status.Detail);
+        else if (_trail.IncludesKeyWrites)
+            _trail.RecordRoutine(Describe(context, request, isKeyWrite: false), AuditResult.Denied, status.Detail);
     }
 
     private static bool IsOperatorAction(ServerCallContext context, object? request)
@@ -113,12 +133,12 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
         }
     }
 
-    private AuditEntry Describe(ServerCallContext context, object? request, bool isKeyWrite)
+    private AuditEntry Describe(ServerCallContext context, object? request, bool isKeyWrite, string? user = null)
     {
         string? account = context.Header(AuditEntry.ToolHeader);
         AuditEntry entry = new(account is null ? "etcd" : "tool", context.Method, HttpAudit.RemoteOf(context.Http()))
         {
-            User = access.Identify(context)?.Name.ToStringUtf8() ?? HttpAudit.UserOf(context.Http()),
+            User = user ?? access.Identify(context)?.Name.ToStringUtf8() ?? HttpAudit.UserOf(context.Http()),
             Account = account is null ? null : Uri.UnescapeDataString(account),
             IsKeyWrite = isKeyWrite,
         };

@@ -48,13 +48,14 @@ internal sealed class CallGate(
             await AdmitAsync(context).ConfigureAwait(false);
             measure.Received(request);
             long start = time.GetTimestamp();
-            if (ReadBarrierPolicy.IsNeeded(request, rules.AreOn))
-            {
+            bool needsBarrier = ReadBarrierPolicy.IsNeeded(request, rules.AreOn);
+            if (needsBarrier)
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-                ReadBarrierPolicy.Reached(context, request);
-            }
             entry = audit.Begin(context, request);
             await rules.CheckAsync(context, request).ConfigureAwait(false);
+            // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
+            if (needsBarrier)
+                ReadBarrierPolicy.Reached(context, request);
             RequireRoom(request);
             TResponse answer = await call(request, context).ConfigureAwait(false);
             TellSlow(context, time.GetElapsedTime(start));
@@ -80,14 +81,15 @@ internal sealed class CallGate(
         StreamAsync(context, request, async measure =>
         {
             measure.Received(request);
+            object served = request;
             if (request is Wire.RangeRequest { Serializable: false } range)
             {
                 await store.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-                range.Serializable = true;
+                served = new Wire.RangeRequest(range) { Serializable = true };
             }
             await rules.CheckAsync(context, request).ConfigureAwait(false);
             AuthorizedWriter<TResponse> writer = new(new CountedWriter<TResponse>(responses, measure), rules, context, request);
-            await call(request, writer, context).ConfigureAwait(false);
+            await call((TRequest)served, writer, context).ConfigureAwait(false);
         });
 
     /// <summary>Runs a bidirectional streaming call.</summary>

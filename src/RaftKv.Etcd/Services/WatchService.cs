@@ -14,7 +14,7 @@ namespace RaftKv.Etcd.Services;
 /// <summary>The Watch service. One stream carries any number of watches.</summary>
 internal sealed class WatchService(
     KeyValueStore store, Headers headers, EndlessStreams streams, IOptions<EtcdApiOptions> options, Access access, EtcdMetrics metrics,
-    ResponseMemory memory) : Wire.Watch.WatchBase
+    ResponseMemory memory, CallAudit audit) : Wire.Watch.WatchBase
 {
     // Clients accept messages that exceed the maximum request size by this much.
     private const int FragmentSlack = 512 * 1024;
@@ -26,7 +26,7 @@ internal sealed class WatchService(
     {
         using WatchStream stream = new(
             store, headers, responseStream, new WatchMemory(memory, context), options.Value.RequestBytesMax + FragmentSlack,
-            request => new WatchPermission(access, context, request));
+            request => new WatchPermission(access, audit, context, request));
         metrics.Watches.Add(stream.Look);
         try
         {

@@ -21,6 +21,9 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
     /// <summary>An object that is replaced whenever users, roles or the state of authentication change.</summary>
     public object Version => auth.Current;
 
+    /// <summary>The name of the user that <see cref="Pin"/> captured, even if that user has been deleted since.</summary>
+    public string? PinnedName => _pinned?.Name.ToStringUtf8();
+
     /// <summary>Whether authentication is enabled.</summary>
     public bool IsOn => auth.Current.Enabled;
 
@@ -79,6 +82,15 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
         }
     }
 
+    /// <summary>Whether a call was rejected only because its token has expired.</summary>
+    public bool HasExpiredToken(ServerCallContext context) => TokenOf(context) is { } token && tokens.HasExpired(auth.Current, token);
+
+    private static string? TokenOf(ServerCallContext context) => (context.Header("token") ?? context.Header("authorization")) switch
+    {
+        null or "" => null,
+        var token => token.StartsWith(Bearer, StringComparison.Ordinal) ? token[Bearer.Length..] : token,
+    };
+
     private User Find(AuthData data, ServerCallContext context)
     {
         if (_pinned is not null)
@@ -86,11 +98,9 @@ internal sealed class Access(AuthStore auth, ITokens tokens, ConfidentialAccess 
             return data.Users.FirstOrDefault(user => user.Name == _pinned.Name && user.Password == _pinned.Password)
                 ?? throw EtcdStatus.InvalidToken.Error();
         }
-        string? token = context.Header("token") ?? context.Header("authorization");
-        if (!string.IsNullOrEmpty(token))
+        if (TokenOf(context) is { } token)
         {
-            string name = tokens.Read(data, token.StartsWith(Bearer, StringComparison.Ordinal) ? token[Bearer.Length..] : token)
-                ?? throw EtcdStatus.InvalidToken.Error();
+            string name = tokens.Read(data, token) ?? throw EtcdStatus.InvalidToken.Error();
             return AuthStore.FindUser(data, name) ?? throw EtcdStatus.InvalidToken.Error();
         }
         // Fall back to the common name of the client's certificate. This applies only to gRPC, not to the JSON gateway.

@@ -10,4 +10,7 @@ internal interface ITokens
 
     /// <summary>Returns the token's user, or null if the token is invalid or expired.</summary>
     string? Read(AuthData data, string token);
+
+    /// <summary>Whether a token that <see cref="Read"/> rejects is authentic, and has merely expired.</summary>
+    bool HasExpired(AuthData data, string token);
 }

@@ -46,6 +46,12 @@ internal sealed class JwtTokens(JwtOptions options, TimeProvider time) : ITokens
         return revision < data.Revision ? throw EtcdStatus.AuthRevisionOld.Error() : user.GetString();
     }
 
+    public bool HasExpired(AuthData data, string token)
+    {
+        using JsonDocument? document = Open(token);
+        return document?.RootElement is { ValueKind: JsonValueKind.Object } claims && Number(claims, "exp") <= time.GetUtcNow().ToUnixTimeSeconds();
+    }
+
     // Returns the token's claims, or null if its signature is invalid.
     private JsonDocument? Open(string token)
     {

@@ -26,7 +26,7 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
 
     public string? Read(AuthData data, string token)
     {
-        if (Open(data, token) is not { } read || AuthStore.FindUser(data, read.User) is null || read.Stamp != Stamp(data, read.User))
+        if (Open(data, token) is not { } read || IsWithdrawn(data, read))
             return null;
         DateTimeOffset now = time.GetUtcNow();
         DateTimeOffset last = _used.TryGetValue(token, out DateTimeOffset used) ? used : DateTimeOffset.FromUnixTimeMilliseconds(read.IssuedAt);
@@ -41,6 +41,11 @@ internal sealed class SimpleTokens(TimeSpan timeToLive, TimeProvider time) : ITo
         _used[token] = now;
         return read.User;
     }
+
+    public bool HasExpired(AuthData data, string token) => Open(data, token) is { } read && !IsWithdrawn(data, read);
+
+    private static bool IsWithdrawn(AuthData data, Token token) =>
+        AuthStore.FindUser(data, token.User) is null || token.Stamp != Stamp(data, token.User);
 
     private static Token? Open(AuthData data, string token)
     {

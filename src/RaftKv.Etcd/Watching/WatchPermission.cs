@@ -1,16 +1,17 @@
 using Grpc.Core;
+using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Users;
 using RaftKv.Etcd.Wire;
 
 namespace RaftKv.Etcd.Watching;
 
 /// <summary>Checks that a watch may read its keys: when it is created, and again after users or roles have changed.</summary>
-internal sealed class WatchPermission(Access access, ServerCallContext context, WatchCreateRequest request)
+internal sealed class WatchPermission(Access access, CallAudit audit, ServerCallContext context, WatchCreateRequest request)
 {
     private readonly Access _access = access.Pin(context);
     private object? _allowedAt;
 
-    /// <summary>Returns why the watch is denied, or null if it is allowed.</summary>
+    /// <summary>Returns why the watch is denied, or null if it is allowed. A denial is recorded in the audit trail.</summary>
     public string? FindDenial()
     {
         object version = _access.Version;
@@ -24,6 +25,7 @@ internal sealed class WatchPermission(Access access, ServerCallContext context, 
         }
         catch (RpcException e)
         {
+            audit.Deny(context, request, e.Status, _access.PinnedName);
             // The format in which etcd's Go client prints errors.
             return $"rpc error: code = {e.StatusCode} desc = {e.Status.Detail}";
         }

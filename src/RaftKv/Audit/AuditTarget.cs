@@ -16,10 +16,13 @@ internal sealed class AuditTarget
     private const int TextBytesMax = 1024;
     private const int LengthMax = 16 * 1024;
 
-    private static readonly HashSet<string> KeyFields = ["key", "end", "range_end", "key_prefix"];
+    private static readonly HashSet<string> KeyFields = ["key", "end", "range_end", "key_prefix", "prefix"];
 
     private static readonly HashSet<string> NameFields =
         [.. KeyFields, "name", "user", "role", "queue", "id", "object", "position", "address", "peerURLs", "version"];
+
+    // The fields of the entry itself. A request's field of the same name gets a prefix, so that it is not mistaken for the caller's.
+    private static readonly HashSet<string> EntryFields = ["user", "account", "remote", "via", "member", "reason"];
 
     private readonly StringBuilder _pairs = new();
     private bool _isTruncated;
@@ -32,7 +35,7 @@ internal sealed class AuditTarget
     {
         _isTruncated |= _pairs.Length > LengthMax;
         if (!_isTruncated)
-            _pairs.Append(_pairs.Length == 0 ? "" : " ").Append(path).Append('=').Append(literal);
+            _pairs.Append(_pairs.Length == 0 ? "" : " ").Append(EntryFields.Contains(path) ? "target." : "").Append(path).Append('=').Append(literal);
     }
 
     /// <summary>Adds text or bytes from a user, if the last part of the path is a field that holds a name.</summary>

@@ -25,14 +25,12 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
     /// <param name="entry">The action.</param>
     /// <param name="result">How it ended.</param>
     /// <param name="reason">An error code. Never pass an exception's message, which may quote a value.</param>
-    public void Record(AuditEntry entry, AuditResult result, string reason = "")
-    {
-        Action<ILogger, string, string, string, string, string, string, string, string, string> log =
-            entry.IsKeyWrite && result != AuditResult.Denied ? KeyWrite : result == AuditResult.Succeeded ? Succeeded : NotSucceeded;
-        log(
-            _logger, AuditTarget.Escape(entry.Action), result.ToString(), AuditTarget.Escape(entry.User ?? ""),
-            AuditTarget.Escape(entry.Account ?? ""), entry.Remote, entry.Via, member(), AuditTarget.Escape(reason), entry.Target.ToString());
-    }
+    public void Record(AuditEntry entry, AuditResult result, string reason = "") => Write(
+        entry.IsKeyWrite && result != AuditResult.Denied ? Routine : result == AuditResult.Succeeded ? Succeeded : NotSucceeded,
+        entry, result, reason);
+
+    /// <summary>Logs an action at the level of key writes, whatever its result.</summary>
+    public void RecordRoutine(AuditEntry entry, AuditResult result, string reason) => Write(Routine, entry, result, reason);
 
     /// <summary>Logs an action that has thrown an exception.</summary>
     public void Record(AuditEntry entry, Exception failure) => Record(
@@ -41,6 +39,12 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
             ? AuditResult.Failed
             : AuditResult.Unknown,
         failure is RaftKvException known ? known.Error.ToString() : failure.GetType().Name);
+
+    private void Write(
+        Action<ILogger, string, string, string, string, string, string, string, string, string> log, AuditEntry entry, AuditResult result,
+        string reason) => log(
+            _logger, AuditTarget.Escape(entry.Action), result.ToString(), AuditTarget.Escape(entry.User ?? ""),
+            AuditTarget.Escape(entry.Account ?? ""), entry.Remote, entry.Via, member(), AuditTarget.Escape(reason), entry.Target.ToString());
 
     [LoggerMessage(250, LogLevel.Information, Line)]
     private static partial void Succeeded(
@@ -53,7 +57,7 @@ internal sealed partial class AuditTrail(ILoggerFactory? loggers, Func<string> m
         string target);
 
     [LoggerMessage(252, LogLevel.Debug, Line)]
-    private static partial void KeyWrite(
+    private static partial void Routine(
         ILogger logger, string action, string result, string user, string account, string remote, string via, string member, string reason,
         string target);
 }

@@ -35,7 +35,7 @@ public sealed class AuditTests
         Assert.All(trail, line => Assert.Contains($"user=\"CN=client\" account=\"{Account}\" remote=127.0.0.1:", line, StringComparison.Ordinal));
         Assert.EndsWith("key=\"balance/7\"", trail[0], StringComparison.Ordinal);
         Assert.EndsWith("revision=99", trail[3], StringComparison.Ordinal);
-        Assert.EndsWith("change=Demote member=1", trail[4], StringComparison.Ordinal);
+        Assert.EndsWith("change=Demote target.member=1", trail[4], StringComparison.Ordinal);
         Assert.DoesNotContain(cluster.Log.Lines, line => line.Contains("euros", StringComparison.Ordinal));
     }
 
@@ -69,13 +69,9 @@ public sealed class AuditTests
         await root.CompactAsync(3);
         await server.SaysAsync("KV/Compact Succeeded");
 
-        string[] trail =
-        [
-            .. server.Log.Split('\n').Where(line => line.Contains("\"caller\":\"RaftKv.Audit\"", StringComparison.Ordinal))
-                .Select(line => JsonNode.Parse(line)!)
-                .Select(line => $"{line["action"]} {line["result"]} {line["user"]} {line["account"]} {line["via"]} {line["target"]}"),
-        ];
+        string[] trail = TrailOf(server);
         Assert.Contains("/etcdserverpb.Auth/UserAdd Succeeded   etcd name=\"app\"", trail);
+        Assert.Contains("/etcdserverpb.Auth/UserGrantRole Succeeded   etcd target.user=\"app\" role=\"app\"", trail);
         Assert.Contains("/etcdserverpb.Auth/Authenticate Succeeded   etcd name=\"app\"", trail);
         Assert.Contains("/etcdserverpb.Auth/UserDelete Denied app  etcd name=\"root\"", trail);
         Assert.Contains("/etcdserverpb.KV/Put Denied app  etcd key=\"other\"", trail);
@@ -102,5 +98,72 @@ public sealed class AuditTests
 
         await server.SaysAsync("""GET /console/api/key Succeeded: user=\"root\" """);
         Assert.Matches("""sign-in Denied.*name=\\"app""", server.Log);
+    }
+
+    [Fact]
+    public async Task Every_refused_read_and_watch_is_recorded_as_the_client_sent_it()
+    {
+        await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
+        await using RaftKvClient root = await Accounts.EnableAsync(server);
+        string token = await LogInAsync(server);
+
+        foreach ((string? caller, string key) in ((string?, string)[])[(null, "anonymous"), ("a.b", "forged"), (token, "other")])
+        {
+            await FirstLineAsync(server, "kv/range", caller, $$"""{"key":"{{Seat.Base64(key)}}"}""");
+            await FirstLineAsync(server, "watch", caller, WatchOf(key));
+            string user = caller == token ? "app" : "";
+            await ExpectAsync(server, $"/etcdserverpb.KV/Range Denied {user}  etcd key=\"{key}\" sort_order=None sort_target=Key");
+            await ExpectAsync(server, $"/etcdserverpb.Watch/Watch Denied {user}  etcd key=\"{key}\"");
+        }
+        await FirstLineAsync(server, "watch", token, WatchOf("app/1"), async () =>
+        {
+            await root.Administration.Users.RemoveAsync("app");
+            await root.PutAsync("app/1", "1");
+            await ExpectAsync(server, "/etcdserverpb.Watch/Watch Denied app  etcd key=\"app/1\"");
+        });
+
+        static string WatchOf(string key) => $$$"""{"create_request":{"key":"{{{Seat.Base64(key)}}}"}}""";
+    }
+
+    [Fact]
+    [Long]
+    public async Task An_expired_token_is_recorded_only_at_debug_level()
+    {
+        await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4", "--log-level=debug", "--auth-token-ttl=1");
+        await using RaftKvClient root = await Accounts.EnableAsync(server);
+        string token = await LogInAsync(server);
+        long issued = TimeProvider.System.GetTimestamp();
+        await Until.True(() => TimeProvider.System.GetElapsedTime(issued).TotalSeconds > 1.1, "the token has expired");
+
+        await FirstLineAsync(server, "kv/range", token, """{"key":"YQ=="}""");
+
+        await server.SaysAsync("KV/Range Denied");
+        string line = server.Log.Split('\n').Single(line => line.Contains("KV/Range Denied", StringComparison.Ordinal));
+        Assert.Equal("debug", (string?)JsonNode.Parse(line)!["level"]);
+    }
+
+    private static string[] TrailOf(TestServer server) =>
+    [
+        .. server.Log.Split('\n').Where(line => line.Contains("\"caller\":\"RaftKv.Audit\"", StringComparison.Ordinal))
+            .Select(line => JsonNode.Parse(line)!)
+            .Select(line => $"{line["action"]} {line["result"]} {line["user"]} {line["account"]} {line["via"]} {line["target"]}"),
+    ];
+
+    private static Task ExpectAsync(TestServer server, string entry) => Until.True(() => TrailOf(server).Contains(entry), $"the trail has {entry}");
+
+    private static async Task<string> LogInAsync(TestServer server) => (string)JsonNode.Parse(
+        await FirstLineAsync(server, "auth/authenticate", null, $$"""{"name":"app","password":"{{Accounts.Password}}"}"""))!["token"]!;
+
+    private static async Task<string> FirstLineAsync(TestServer server, string path, string? token, string body, Func<Task>? whileOpen = null)
+    {
+        using HttpClient http = new();
+        using HttpRequestMessage request = new(HttpMethod.Post, $"{server.Url}/v3/{path}") { Content = new StringContent(body) };
+        if (token is not null)
+            request.Headers.TryAddWithoutValidation("Authorization", token);
+        using HttpResponseMessage response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+        using StreamReader lines = new(await response.Content.ReadAsStreamAsync());
+        string first = (await lines.ReadLineAsync())!;
+        await (whileOpen?.Invoke() ?? Task.CompletedTask);
+        return first;
     }
 }
