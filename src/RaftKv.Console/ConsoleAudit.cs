@@ -49,10 +49,11 @@ internal sealed class ConsoleAudit(AuditTrail trail)
         // trail.
         foreach ((string name, StringValues text) in request.Query.Where(static parameter => parameter.Key.All(char.IsAsciiLetter)))
         {
-            if (name.Equals("keyId", StringComparison.OrdinalIgnoreCase))
-                entry.Target.AddEncoded("key", text.ToString());
+            string field = string.Concat(name.Select(char.ToLowerInvariant));
+            if (field is "keyid" or "prefixid")
+                entry.Target.AddEncoded(field[..^"id".Length], text.ToString());
             else
-                entry.Target.AddText(string.Concat(name.Select(char.ToLowerInvariant)), Encoding.UTF8.GetBytes(text.ToString()));
+                entry.Target.AddText(field, Encoding.UTF8.GetBytes(text.ToString()));
         }
         if (context.Items[BodyItem] is JsonElement body)
             entry.Target.AddJson(body);

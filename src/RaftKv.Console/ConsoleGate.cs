@@ -24,6 +24,9 @@ internal sealed class ConsoleGate(WebConsoleOptions options, HiddenKeys secrets,
     /// <summary>Wraps the handler of a change. It is always audited.</summary>
     public RequestDelegate Write(RequestDelegate answer) => context => ServeAsync(context, answer, isWrite: true, isAudited: true);
 
+    /// <summary>Audits a stream now, before it sends any value.</summary>
+    public void RecordOpening(HttpContext context) => audit.Record(context, failure: null);
+
     /// <summary>Whether the user may make changes.</summary>
     public async Task<bool> MayWriteAsync(HttpContext context)
     {

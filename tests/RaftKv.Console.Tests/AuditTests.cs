@@ -46,6 +46,28 @@ public sealed class AuditTests : IDisposable
         Assert.DoesNotContain(_trail.Lines, line => line.Contains("euros", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public async Task A_watch_is_recorded_when_it_opens_and_only_its_true_resumption_is_not()
+    {
+        ManualTime time = new();
+        await using ConsoleHost host = await ConsoleHost.StartAsync(add: store => store.Services.AddSingleton<TimeProvider>(time)
+            .Configure<RaftKvOptions>(static options => options.TimeProvider = TimeProvider.System)
+            .AddLogging(logging => logging.AddProvider(new TrailProvider(_trail))));
+        await host.Store.PutAsync("a/1", "earlier");
+        using StreamReader first = new(await host.Client.GetStreamAsync("api/watch?prefix=a/"));
+        await ExpectAsync("GET /raftkv/api/watch Succeeded", "", "prefix=\"a/\"");
+        time.Advance(TimeSpan.FromSeconds(30));
+        await first.ReadToEndAsync();
+        host.Client.DefaultRequestHeaders.Add("Last-Event-ID", "2");
+
+        foreach ((string query, int entries) in ((string, int)[])[("prefixId=Yi8", 2), ("prefix=a/", 2), ("prefix=a/", 3)])
+        {
+            using Stream stream = await host.Client.GetStreamAsync($"api/watch?{query}");
+            Assert.Equal(entries, _trail.Lines.Count);
+        }
+        await ExpectAsync("GET /raftkv/api/watch Succeeded", "", "prefix=\"b/\"");
+    }
+
     [Theory]
     [InlineData("not JSON")]
     [InlineData("""{"key":"\ud800"}""")]

@@ -22,6 +22,8 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
     private static readonly byte[] EventStart = "data: "u8.ToArray();
     private static readonly byte[] EventEnd = "\n\n"u8.ToArray();
 
+    private readonly WatchResumptions _resumptions = new(time);
+
     public void Map(RouteGroupBuilder console) => console.MapGet("api/watch", gate.Read(SendAsync));
 
     private async Task SendAsync(HttpContext context)
@@ -31,6 +33,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         using CancellationTokenSource endOrExpiry = CancellationTokenSource.CreateLinkedTokenSource(end.Token, expiry.Token);
         bool resumes = long.TryParse(context.Request.Headers["Last-Event-ID"], NumberStyles.None, CultureInfo.InvariantCulture, out long sent);
+        bool isRecorded = resumes && _resumptions.TryTake(context, sent);
         if (!resumes || sent < store.Status.CompactedRevision || sent is 0 or long.MaxValue)
             sent = store.Status.Revision;
         KeyRange range = KeyRange.Prefix(KeyEndpoints.BytesOf(context.Request, "prefix"));
@@ -38,6 +41,8 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
         // The revision is 0 until the store has opened.
         WatchOptions options = new() { FromRevision = sent == 0 ? 0 : sent + 1, BatchBytesMax = BatchBytes };
         IAsyncEnumerable<WatchBatch> changes = store.WatchAsync(range, options, endOrExpiry.Token);
+        if (!isRecorded)
+            gate.RecordOpening(context);
         context.Response.ContentType = "text/event-stream";
         try
         {
@@ -65,6 +70,7 @@ internal sealed class WatchEndpoint(KeyValueStore store, ConsoleGate gate, TimeP
         }
         catch (OperationCanceledException) when (expiry.IsCancellationRequested)
         {
+            _resumptions.Expect(context, sent);
             await context.Response.WriteAsync(FormattableString.Invariant($"retry: 250\nid: {sent}\n\n"), end.Token).ConfigureAwait(false);
         }
     }
