@@ -95,6 +95,43 @@ public sealed class BackupEncryptionTests : IDisposable
         Assert.DoesNotContain(Key, output, StringComparison.Ordinal);
     }
 
+    [Fact]
+    [Long]
+    public async Task A_restore_warns_of_a_damaged_full_backup_that_it_skips()
+    {
+        (Seat seat, Seat fresh, string backups) = (new(_folder.Path, "lost"), new(_folder.Path, "fresh"), PathOf("backups"));
+        // The second run has the key, so it takes another full backup.
+        foreach ((string[] key, int revision) in ((string[], int)[])[([], 2), ([_withKey], 3)])
+        {
+            string[] flags = [.. seat.Flags(), $"--backup-folder={backups}", "--backup-interval=100ms", .. key];
+            await using ServerRun run = await ServerRun.Here(flags).ServesAsync();
+            await Until.True(() => Directory.Exists(backups) && Directory.GetFiles(backups, "*.full").Length == revision - 1, "a full backup exists");
+            await seat.PutAsync("key");
+            RestoreOptions saved = new() { Folder = backups, EncryptionKey = Key };
+            await Until.True(() => BackupReport.Examine(saved).Ranges.Any(range => range.LastRevision == revision), "the key is saved");
+        }
+        string newest = Directory.GetFiles(backups, "*.full").MaxBy(File.GetLastWriteTimeUtc)!;
+        File.WriteAllBytes(newest, File.ReadAllBytes(newest)[..^100]);
+        string warning = $"The restore skipped {Path.GetFileName(newest)} as unusable";
+
+        (int exitCode, string output) = await Tool.RunAsync("snapshot", "restore", backups, $"--data-dir={PathOf("new")}", _withKey);
+        await using ServerRun restored = await ServerRun.Here([.. fresh.Flags(), $"--restore-folder={backups}", _withKey]).ServesAsync();
+
+        Assert.Equal(0, exitCode);
+        Assert.Contains(warning, output, StringComparison.Ordinal);
+        await Until.True(() => restored.Log.Contains(warning, StringComparison.Ordinal), "the log has the warning");
+    }
+
+    [Fact]
+    public async Task A_key_that_is_given_as_the_history_is_not_printed()
+    {
+        Seat seat = new(_folder.Path, "lost");
+        await using (await ServerRun.Here([.. seat.Flags(), $"--backup-folder={PathOf("backups")}"]).ServesAsync())
+            await Until.True(() => Directory.Exists(PathOf("backups")) && Directory.GetFiles(PathOf("backups"), "*.full").Length > 0, "it has saved");
+
+        await RefuseAsync("no cluster (not shown", "snapshot", "restore", PathOf("backups"), $"--data-dir={PathOf("new")}", $"--history={Key}");
+    }
+
     public void Dispose() => _folder.Dispose();
 
     private static async Task<string> RefuseAsync(string message, params string[] arguments)

@@ -64,6 +64,11 @@ internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOpt
             try
             {
                 Copy(full, directory);
+                if (first is not null)
+                {
+                    place.Reporter?.Warn($"The restore skipped {string.Join(", ", bad)} as unusable: {first.Message.TrimEnd('.')}. It starts from "
+                        + $"the older full backup {full}, which leads to the same state. Run 'raftkv snapshot status' to check the other files.");
+                }
                 return full;
             }
             catch (Exception e) when (IsOfFile(e))
