@@ -51,6 +51,17 @@ public sealed class EmbeddedToolTests
     }
 
     [Fact]
+    public async Task The_doctor_counts_voters_without_a_zone_and_lists_the_zones_in_JSON()
+    {
+        await using EmbeddedMembers cluster = await new EmbeddedMembers { Zone = member => member == 1 ? "zone-a" : null }.StartAsync(3);
+        await cluster.SucceedAsync("status", "--wait");
+
+        Assert.Contains("Voters by zone: 1 in zone-a, 2 without a zone.", await cluster.SucceedAsync("doctor"), StringComparison.Ordinal);
+        JsonArray zones = JsonNode.Parse(await cluster.SucceedAsync("doctor", "-o", "json"))!["zones"]!.AsArray();
+        Assert.Equal(["zone-a", null, null], zones.Select(member => (string?)member!["zone"]));
+    }
+
+    [Fact]
     public async Task The_tool_shows_zones_and_the_doctor_warns_until_its_advice_has_spread_the_voters()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { Zone = member => $"zone-{"aabc"[member - 1]}" }.StartAsync(3);

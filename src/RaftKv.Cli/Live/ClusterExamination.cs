@@ -12,8 +12,8 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
 
     private static readonly string[] MayPass = [Checks.Quorum, Checks.Member, Checks.Lag, Checks.Hash];
 
-    /// <returns>The latest facts, the findings, and the names of the members that were hashed.</returns>
-    public async Task<(ClusterFacts Facts, IReadOnlyList<Finding> Findings, string[] Hashed)> RunAsync(
+    /// <returns>The latest facts, the findings, and the latest facts with hashes, which are null if hashes were skipped.</returns>
+    public async Task<(ClusterFacts Facts, IReadOnlyList<Finding> Findings, ClusterFacts? Hashed)> RunAsync(
         bool withHashes, CancellationToken cancellationToken)
     {
         IReadOnlyList<MemberView> members = await cluster.SurveyAsync(cancellationToken).ConfigureAwait(false);
@@ -21,7 +21,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
             throw MemberFailures.Reason(members.Select(member => member.Failure!));
         MemberView[] reached = [.. members.Where(member => member.Failure is null).OrderByDescending(member => (member.Leads, member.Term))];
         ClusterFacts? earlier = null;
-        string[] hashed = [];
+        ClusterFacts? hashed = null;
         for (int look = 1; ; look++)
         {
             ClusterFacts facts = await LookAsync(reached, withHashes, cancellationToken).ConfigureAwait(false);
@@ -29,7 +29,7 @@ internal sealed class ClusterExamination(IOperatedCluster cluster, ToolOutput ou
             facts.Cluster = reached[0].Cluster;
             IReadOnlyList<Finding> findings = Diagnosis.Of(facts, earlier);
             if (withHashes)
-                hashed = [.. facts.Answers.Where(answer => answer.Hash is not null).Select(answer => facts.NameOf(answer.Id))];
+                hashed = facts;
             if (look == LooksMax || (!findings.Any(finding => MayPass.Contains(finding.Check)) && Diagnosis.IsConclusive(facts, earlier)))
                 return (facts, findings, hashed);
             // Hash again only if there was a finding about the hashes.

@@ -20,21 +20,28 @@ internal static class DoctorCommand
         Command command = new("doctor", "find what is wrong with a running cluster; exits with 3 for warnings, 4 if critical") { skipsHashes };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            (ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed) =
+            (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed) =
                 await new ClusterExamination(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
             output.Report(format, Describe(facts, findings, hashed), Lines(facts, findings, hashed));
             return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? Critical : Warnings;
         });
     }
 
-    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed) => new()
+    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed) => new()
     {
         ["cluster"] = facts.Cluster,
         ["healthy"] = findings.Count == 0,
         ["failuresTolerated"] = facts.FindHealth()?.FailuresTolerated,
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
         ["notExamined"] = List(NotExamined(facts)),
-        ["hashed"] = List(hashed),
+        ["hashed"] = List(Hashed(hashed)),
+        ["notCompared"] = new JsonArray(
+            [.. NotCompared(hashed, facts).Select(one => new JsonObject { ["member"] = one.Member, ["reason"] = one.Reason })]),
+        ["zones"] = new JsonArray(
+        [
+            .. facts.Members.Select(member =>
+                new JsonObject { ["member"] = member.Name, ["zone"] = facts.AnswerOf(member.Id)?.Zone, ["votes"] = member.Votes }),
+        ]),
         ["objects"] = new JsonArray([.. ObjectCommands.Rows(facts)]),
         ["findings"] = new JsonArray(
         [
@@ -50,13 +57,17 @@ internal static class DoctorCommand
     };
 
     // Also reports what was not examined, so that "No findings" is not misread as a complete check.
-    private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, string[] hashed)
+    private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed)
     {
         string tolerance = facts.FindHealth() is { } health ? $" and tolerates {Count(health.FailuresTolerated, "failure")}" : "";
         yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{tolerance}.";
         if (NotExamined(facts) is { Length: > 0 } silent)
             yield return $"Not examined (no response): {Members(silent)}.";
-        yield return hashed.Length > 0 ? $"Hashed: {Members(hashed)}." : "No hashes: they were skipped, or none was ready in time.";
+        yield return Hashed(hashed) is { Length: > 0 } names
+            ? $"Hashed: {Members(names)}."
+            : "No hashes: they were skipped, or none was ready in time.";
+        foreach ((string member, string reason) in NotCompared(hashed, facts))
+            yield return $"Member {member} was not compared: {reason}.";
         yield return facts.FindBackup() switch
         {
             null => "No backups are set up.",
@@ -70,6 +81,12 @@ internal static class DoctorCommand
         if (findings.Count == 0)
             yield return "\nNo findings.";
     }
+
+    private static string[] Hashed(ClusterFacts? facts) =>
+        facts is null ? [] : [.. facts.Answers.Where(answer => answer.Hash is not null).Select(answer => facts.NameOf(answer.Id))];
+
+    private static IEnumerable<(string Member, string Reason)> NotCompared(ClusterFacts? hashed, ClusterFacts latest) =>
+        hashed is null ? [] : HashCoverage.NotCompared(hashed, latest);
 
     private static string[] NotExamined(ClusterFacts facts) =>
         [.. facts.Members.Where(member => facts.AnswerOf(member.Id) is null).Select(member => member.Name)];

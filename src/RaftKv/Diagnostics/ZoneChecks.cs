@@ -36,7 +36,10 @@ internal static class ZoneChecks
             yield break;
         IEnumerable<string> zones =
             voters.OrderBy(static zone => zone.Key, StringComparer.Ordinal).Select(static zone => $"{zone.Count()} in {zone.Key}");
-        yield return $"Voters by zone: {string.Join(", ", zones)}."
+        IEnumerable<string> others = facts.Members.Where(member => member.Votes && ZoneOf(facts, member) is null)
+            .CountBy(member => facts.AnswerOf(member.Id) is null ? "not examined" : "without a zone")
+            .Select(static group => $"{group.Value} {group.Key}");
+        yield return $"Voters by zone: {string.Join(", ", zones.Concat(others))}."
             + (ZoneWithQuorum(facts, voters) is { } crowded ? $" The cluster does not tolerate the failure of zone {crowded.Key}." : "");
     }
 
