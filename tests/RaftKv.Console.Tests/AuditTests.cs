@@ -5,6 +5,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftKv.Audit;
+using RaftKv.Hosting;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 

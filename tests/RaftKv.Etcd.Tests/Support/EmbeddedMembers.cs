@@ -29,7 +29,7 @@ internal sealed class EmbeddedMembers : IAsyncDisposable
 
     public string? PreviousSharedSecret { get; set; }
 
-    public Func<int, string>? Zone { get; init; }
+    public Func<int, string?>? Zone { get; init; }
 
     /// <summary>The log of all members.</summary>
     public LineLogger Log { get; } = new();
