@@ -68,7 +68,8 @@ public sealed class OptionsTests
             };
 
             KeyValueStoreOptions store = Setup(new() { [option.Name] = text }).Make(null);
-            object node = typeof(KeyValueStoreOptions).GetMethod("ForNode", BindingFlags.NonPublic | BindingFlags.Instance)!.Invoke(store, null)!;
+            object node = typeof(KeyValueStoreOptions).GetMethod("ForNode", BindingFlags.NonPublic | BindingFlags.Instance)!
+                .Invoke(store, [Type.Missing])!;
 
             Assert.Equal(text, $"{Value(option.Name, store)}");
             if (Names(typeof(RaftNodeOptions)).Contains(option.Name))

@@ -90,7 +90,9 @@ internal sealed class StoreSetup(RaftKvOptions options, string contentRoot, stri
         }
         catch (FormatException wrong)
         {
-            _mistakes.Add($"{Key(nameof(options.Members))} cannot be read: {wrong.Message}");
+            // The message begins with the invalid entry in quotes.
+            string reason = Regex.Replace(wrong.Message, "(?<=^').*(?=')", static entry => SecretText.Show(entry.Value), RegexOptions.Singleline);
+            _mistakes.Add($"{Key(nameof(options.Members))} cannot be read: {reason}");
             return new Dictionary<NodeId, EndPoint>();
         }
     }

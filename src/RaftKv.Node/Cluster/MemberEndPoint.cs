@@ -51,8 +51,7 @@ public static class MemberEndPoint
             if (parts is not [var number, var place] || AddressText.Parse(place) is not { } address
                 || !long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out long id) || id < 1)
             {
-                throw new FormatException(
-                    $"'{SecretText.Show(member)}' is not a valid member. Give its ID and its address, such as 1=127.0.0.1:7001.");
+                throw new FormatException($"'{member}' is not a valid member. Give its ID and its address, such as 1=127.0.0.1:7001.");
             }
             if (!members.TryAdd(new NodeId(id), address))
                 throw new FormatException($"Member {id} is listed twice.");
