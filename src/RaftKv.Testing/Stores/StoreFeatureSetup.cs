@@ -41,17 +41,24 @@ internal static class StoreFeatureSetup
     /// <param name="requested">The newest revision that a client has asked to compact.</param>
     public static IEnumerable<string> JudgeHistory(MvccStore store, long requested)
     {
-        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var kept && kept < HistoryBytesMax / 4)
+        if (store.CompactedRevision > Math.Max(1, requested) && HistoryBytes(store) is var kept
+            && kept + UnpackedBytes(store) < HistoryBytesMax / 4)
+        {
             yield return $"automatic compaction to revision {store.CompactedRevision} has left {kept} of {HistoryBytesMax} bytes of history";
+        }
     }
 
     private static long HistoryBytes(MvccStore store)
     {
         using MvccReadTransaction view = store.BeginRead();
-        // The leader may have measured a large value before it was packed, when it still took whole pages.
-        ChangeQuery all = new() { FromRevision = view.CompactedRevision + 1, WithPrevious = true };
-        long unpacked = view.ReadChanges(all).Changes.Sum(static change =>
+        return view.MeasureHistory(view.CompactedRevision + 1, long.MaxValue, out _);
+    }
+
+    // The leader may have measured a large value before it was packed, when it still took whole pages.
+    private static long UnpackedBytes(MvccStore store)
+    {
+        using MvccReadTransaction view = store.BeginRead();
+        return view.ReadChanges(new ChangeQuery { FromRevision = view.CompactedRevision + 1, WithPrevious = true }).Changes.Sum(static change =>
             change.Previous?.Value.Length is > InlineBytesMax and var length ? (length + PageBytes - 1) / PageBytes * PageBytes : 0);
-        return view.MeasureHistory(view.CompactedRevision + 1, long.MaxValue, out _) + unpacked;
     }
 }
