@@ -161,7 +161,7 @@ internal sealed class MemberEraser(
             }
             await _threads.Pause(RetryPause, _closing.Token);
         }
-        throw new IOException("The log's old entries are still needed, for a state transfer or by another group of the host.");
+        throw new IOException("The log's old entries are still needed, probably by another group of the host.");
     }
 
     private async Task RewriteStoreAsync(long revision)

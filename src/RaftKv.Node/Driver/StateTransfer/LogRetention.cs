@@ -144,6 +144,7 @@ internal sealed class LogRetention
         LogIndex keptFrom = !_givesState ? LogIndex.Zero : keepsNothing ? through : isLow ? _bytesWhenLow.First : _bytes.First;
         LogIndex erased = _erasedThrough?.Invoke() ?? LogIndex.Zero;
         keptFrom = LogIndex.Max(keptFrom, erased);
+        Transfers.CancelErased(erased);
         if (SlowestPeer() is { } slowest)
             through = LogIndex.Min(through, LogIndex.Max(slowest, keptFrom));
         through = Transfers.Limit(through, spareBytes: keepsNothing ? ReleaseBytesMin : isLow ? _keptWhenLow : null, nowTick);

@@ -39,6 +39,18 @@ internal sealed class OutgoingTransfers(NodeDriverOptions options)
         }
     }
 
+    /// <summary>Cancels the transfers of snapshots before an erased entry. They hold erased data, and could delay the erasure.</summary>
+    public void CancelErased(LogIndex erased)
+    {
+        for (int i = _transfers.Count - 1; i >= 0; i--)
+        {
+            if (_transfers[i].Snapshot.Position.Index >= erased)
+                continue;
+            _transfers[i].Snapshot.Cancel("the transfer was cancelled, because its snapshot is older than an erasure");
+            _transfers.RemoveAt(i);
+        }
+    }
+
     /// <summary>Cancels the transfers that retain too much log, and returns how far the remaining transfers allow the log to be released.</summary>
     /// <param name="through">How far the log could be released without any transfer.</param>
     /// <param name="spareBytes">How many bytes the disk can spare for the transfers, or null if it has plenty of space.</param>
