@@ -44,10 +44,11 @@ public sealed class OfflineToolTests : IDisposable
         Assert.Equal(("raftkv", 4, 2), ((string?)status["format"], (long)status["revision"]!, (long)status["totalKey"]!));
 
         byte[] bytes = await File.ReadAllBytesAsync(Named("backup"));
-        await File.WriteAllBytesAsync(Named("cut"), bytes[..9000]);
-        bytes[bytes.AsSpan().IndexOf("held by a lease"u8)] ^= 1;
+        await File.WriteAllBytesAsync(Named("cut"), bytes[..(bytes.Length / 2)]);
+        await File.WriteAllBytesAsync(Named("short"), bytes[..^1]);
+        bytes[bytes.Length / 2] ^= 1;
         await File.WriteAllBytesAsync(Named("damaged"), bytes);
-        foreach (string file in (string[])[Named("cut"), Named("damaged")])
+        foreach (string file in (string[])[Named("cut"), Named("short"), Named("damaged")])
         {
             Assert.Contains(file, await FailAsync("snapshot", "status", file), StringComparison.Ordinal);
             await FailAsync("snapshot", "restore", file, $"--data-dir={Named("server")}");
