@@ -70,6 +70,18 @@ public sealed class TakeoverSpaceTests : IDisposable
             async () => (await seat.PutAsync("free"))["code"] is null && await UsedBytesAsync(seat) < 1.5 * Keys * ValueBytes, "the store is packed");
     }
 
+    [Fact, Long]
+    public async Task An_erasure_on_a_server_that_holds_formats_back_is_refused_with_advice()
+    {
+        Seat seat = Prepare("a")[0];
+        await using ServerRun held = await ServerRun.Here([.. seat.Flags(), HoldsBack]).ServesAsync();
+
+        (int exitCode, string output) = await Tool.RunAsync("erase", "--yes", $"--endpoints={seat.ClientUrl}");
+
+        Assert.Equal(1, exitCode);
+        Assert.Contains($"restart them without {HoldsBack}", output, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_new_cluster_that_holds_formats_back_still_has_leases()
     {

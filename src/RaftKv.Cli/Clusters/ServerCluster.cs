@@ -108,7 +108,17 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
     public async Task<string> EraseAsync(CancellationToken cancellationToken)
     {
         await using RaftKvClient patient = Connect(string.Join(',', named), ErasePatience);
-        return await patient.Administration.EraseAsync(cancellationToken).ConfigureAwait(false);
+        try
+        {
+            return await patient.Administration.EraseAsync(cancellationToken).ConfigureAwait(false);
+        }
+        catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotActive)
+        {
+            throw new IOException(
+                "Nothing was erased, because the cluster has not activated the format that an erasure needs. Upgrade all members, restart them "
+                + "without --activate-formats=false (applications: run raftkv activate-format), and erase again. You cannot roll back afterward.",
+                refusal);
+        }
     }
 
     public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => Any.Administration.GetErasureStatusAsync(cancellationToken);

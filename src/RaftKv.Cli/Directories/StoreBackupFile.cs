@@ -6,7 +6,9 @@ using RaftKv.Storage.Mvcc;
 namespace RaftKv.Cli.Directories;
 
 /// <summary>Presents a store's backup, which is a dump or a copy of the store's file, as a read-only directory with that file.</summary>
-internal sealed class StoreBackupFile(string path) : IStorageDirectory
+/// <param name="path">The backup.</param>
+/// <param name="unwrapped">The file to read instead, if the backup has an <see cref="UnwrappedFile"/>.</param>
+internal sealed class StoreBackupFile(string path, string? unwrapped = null) : IStorageDirectory
 {
     // The offsets of the two meta pages. A backup may contain only one of them.
     private static readonly int[] Metas = [0, 4096];
@@ -28,7 +30,7 @@ internal sealed class StoreBackupFile(string path) : IStorageDirectory
 
     public bool Exists(string name) => name == MvccStore.FileName;
 
-    public IStorageFile Open(string name) => new ReadOnlyFile(path, File.OpenHandle(path));
+    public IStorageFile Open(string name) => new ReadOnlyFile(path, File.OpenHandle(unwrapped ?? path));
 
     public IStorageFile Create(string name) => throw Refusal(path);
 

@@ -24,13 +24,16 @@ internal sealed class MemberFiles : IDisposable
     /// <summary>Whether the path is a backup instead of a member's directory.</summary>
     public bool IsBackup => _root is null;
 
+    /// <summary>Why only the first part of the backup could be read, or null.</summary>
+    public string? Damage { get; private set; }
+
     /// <summary>The key-value stores, by folder. A member has one, a host has one per group, and a custom state machine has none.</summary>
     public IReadOnlyList<(string Name, IStorageDirectory Files)> Stores => _stores;
 
     /// <summary>The option that names the data directory.</summary>
     public static Option<string> Option() => new("--data-dir")
     {
-        Description = "the data directory of a stopped server or application, or a store's backup file",
+        Description = "the data directory of a stopped server or application, a store's backup file, or a .full file of a backup folder",
         Required = true,
     };
 
@@ -52,17 +55,21 @@ internal sealed class MemberFiles : IDisposable
     }
 
     /// <summary>Opens the files below a data directory, or a backup.</summary>
+    /// <param name="path">The directory or the file.</param>
+    /// <param name="readKeys">Returns the keys for an encrypted backup.</param>
+    /// <param name="acceptsPart">Whether to open a backup that can be unwrapped only in part. See <see cref="Damage"/>.</param>
     /// <exception cref="IOException">A member is running in the directory, or the directory holds no member.</exception>
-    public static MemberFiles Open(string path, Func<BackupKeys> readKeys)
+    public static MemberFiles Open(string path, Func<BackupKeys> readKeys, bool acceptsPart = false)
     {
         MemberFiles files = new(path);
         try
         {
-            DecryptedFile? decrypted = File.Exists(path) ? DecryptedFile.Open(path, path, readKeys()) : null;
-            if (decrypted is not null)
-                files._opened.Add(decrypted);
-            if (StoreBackupFile.IsOne(decrypted?.Path ?? path))
-                files._stores.Add(("store", new StoreBackupFile(decrypted?.Path ?? path)));
+            UnwrappedFile? copy = File.Exists(path) ? UnwrappedFile.Open(path, path, readKeys(), acceptsPart) : null;
+            if (copy is not null)
+                files._opened.Add(copy);
+            files.Damage = copy?.Damage;
+            if (StoreBackupFile.IsOne(copy?.Path ?? path))
+                files._stores.Add(("store", new StoreBackupFile(path, copy?.Path)));
             else
                 files.OpenMember(Find(path));
             return files;

@@ -22,22 +22,24 @@ internal static class SalvageCommand
         };
         command.SetAction(parsed =>
         {
-            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed));
+            using MemberFiles files = MemberFiles.Open(parsed.GetValue(directory)!, () => keys.Read(parsed), acceptsPart: true);
             IStorageDirectory store = files.RequireStore();
             using IStorageDirectory copy = OsDirectory.Open(parsed.GetValue(target)!);
             if (copy.Exists(MvccStore.FileName))
                 throw new IOException($"{copy.Path} already holds a store; specify another folder.");
             StoreSalvageReport report = StoreSalvage.Copy(store, copy, progress => output.Progress("copying", progress.Done, progress.Total));
-            StoreSalvageLoss[] losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMeta(store, loss))];
+            List<string> losses = [.. report.Losses.Where(loss => !files.IsBackup || !IsUnwrittenMeta(store, loss)).Select(Describe)];
+            if (files.Damage is { } damage)
+                losses.Insert(0, $"The rest of {files.Path} was not read: {damage}");
             output.Write(parsed.GetValue(format)!, new JsonObject
             {
-                ["complete"] = losses.Length == 0,
+                ["complete"] = losses.Count == 0,
                 ["keys"] = report.Keys,
                 ["revision"] = report.Revision,
                 ["history kept"] = report.KeepsHistory,
-                ["losses"] = new JsonArray([.. losses.Select(loss => JsonValue.Create(Describe(loss)))]),
+                ["losses"] = new JsonArray([.. losses.Select(loss => JsonValue.Create(loss))]),
             });
-            return losses.Length == 0 ? 0 : 1;
+            return losses.Count == 0 ? 0 : 1;
         });
         return keys.AddTo(command);
     }

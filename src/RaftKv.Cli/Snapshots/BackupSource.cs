@@ -9,7 +9,7 @@ namespace RaftKv.Cli.Snapshots;
 /// <summary>A command's input: a backup folder or a single file, on disk or in a bucket. A file is downloaded and decrypted first.</summary>
 internal sealed class BackupSource(string place, bool isFolder, BackupKeys keys, DirectoryInfo? download = null) : IDisposable
 {
-    private DecryptedFile? _decrypted;
+    private UnwrappedFile? _decrypted;
 
     /// <summary>A local path, or the URL of a folder.</summary>
     public string Place => _decrypted?.Path ?? place;
@@ -26,7 +26,7 @@ internal sealed class BackupSource(string place, bool isFolder, BackupKeys keys,
             if (Directory.Exists(given))
                 return new BackupSource(given, isFolder: true, keys);
             RequireNoPartOfChain(given, Path.GetFileName(given), () => Path.GetDirectoryName(Path.GetFullPath(given)));
-            return new BackupSource(given, isFolder: false, keys) { _decrypted = DecryptedFile.Open(given, given, keys) };
+            return new BackupSource(given, isFolder: false, keys) { _decrypted = UnwrappedFile.Open(given, given, keys) };
         }
         // Buckets have no directories, so a URL counts as a folder if any object has it as a prefix.
         if (BucketFile.Of(given) is not { } file || Reader(BucketUrl.Open(given), output, cancellationToken).List().Count > 0)
@@ -37,7 +37,7 @@ internal sealed class BackupSource(string place, bool isFolder, BackupKeys keys,
         {
             string path = Path.Combine(download.FullName, "snapshot");
             file.Download(Reader(file.Folder, output, cancellationToken), path);
-            return new BackupSource(path, isFolder: false, keys, download) { _decrypted = DecryptedFile.Open(path, file.ToString(), keys) };
+            return new BackupSource(path, isFolder: false, keys, download) { _decrypted = UnwrappedFile.Open(path, file.ToString(), keys) };
         }
         catch
         {

@@ -1,0 +1,95 @@
+using RaftKv.Backups;
+using RaftKv.Cli.Tools;
+using RaftKv.Encryption;
+
+namespace RaftKv.Cli.Directories;
+
+/// <summary>
+/// The content of an encrypted file or of a backup chain's full backup, in a private temporary folder. Commands need the copy because they seek in
+/// the file.
+/// </summary>
+internal sealed class UnwrappedFile : IDisposable
+{
+    private const string NameRule = "A file of a backup chain can be read only under its original name.";
+
+    private readonly DirectoryInfo _folder = ScratchFolder.Create("unwrapped");
+
+    private UnwrappedFile()
+    {
+    }
+
+    public string Path => System.IO.Path.Combine(_folder.FullName, "backup");
+
+    /// <summary>Why the copy ends early, or null if it is complete.</summary>
+    public string? Damage { get; private set; }
+
+    private static ReadOnlySpan<byte> PlainChainStart => "RKBK\u0001"u8;
+
+    /// <summary>Copies and verifies the content. Returns null if there is no such file, or if it can be read as it is.</summary>
+    /// <param name="path">The file.</param>
+    /// <param name="subject">What messages call the file.</param>
+    /// <param name="keys">The keys to choose from.</param>
+    /// <param name="acceptsPart">Whether to return the content that precedes any damage, if that is the start of a store's backup.</param>
+    /// <exception cref="IOException">The file is truncated, damaged or renamed, or holds only changes.</exception>
+    /// <exception cref="RaftKvException">The file needs another key.</exception>
+    public static UnwrappedFile? Open(string path, string subject, BackupKeys keys, bool acceptsPart = false)
+    {
+        if (!File.Exists(path))
+            return null;
+        BackupName? name = BackupName.Parse(System.IO.Path.GetFileName(path));
+        if (name is { IsFull: false })
+        {
+            throw new IOException($"{subject} holds only changes. Specify a .full file, or verify the whole backup chain with "
+                + $"raftkv snapshot status {System.IO.Path.GetDirectoryName(System.IO.Path.GetFullPath(path))}");
+        }
+        using FileStream file = File.OpenRead(path);
+        try
+        {
+            return name is null ? Decrypt(file, subject, keys, acceptsPart) : Copy(acceptsPart, copy =>
+            {
+                foreach (ReadOnlyMemory<byte> piece in BackupFile.Read(name, file, keys))
+                    copy.Write(piece.Span);
+            });
+        }
+        catch (InvalidDataException damage)
+        {
+            throw new IOException(
+                $"{subject} cannot be {(name is null ? "decrypted" : "read")}: {damage.Message}. {NameRule} "
+                + "If it was not renamed, use another copy of the file, or another backup.", damage);
+        }
+    }
+
+    public void Dispose() => _folder.Delete(recursive: true);
+
+    private static UnwrappedFile? Decrypt(FileStream file, string subject, BackupKeys keys, bool acceptsPart)
+    {
+        using DecryptingStream content = new(file, EncryptedFormat.SingleFileName, keys, subject);
+        if (content.KeyId != 0)
+            return Copy(acceptsPart, content.CopyTo);
+        Span<byte> start = stackalloc byte[PlainChainStart.Length];
+        return start[..content.ReadAtLeast(start, start.Length, throwOnEndOfStream: false)].SequenceEqual(PlainChainStart)
+            ? throw new IOException($"{subject} was renamed. {NameRule}")
+            : null;
+    }
+
+    private static UnwrappedFile Copy(bool acceptsPart, Action<Stream> fill)
+    {
+        UnwrappedFile copy = new();
+        try
+        {
+            using FileStream content = PrivateFiles.Create(copy.Path);
+            fill(content);
+            return copy;
+        }
+        catch (Exception e)
+        {
+            if (acceptsPart && e is InvalidDataException && StoreBackupFile.IsOne(copy.Path))
+            {
+                copy.Damage = e.Message;
+                return copy;
+            }
+            copy.Dispose();
+            throw;
+        }
+    }
+}
