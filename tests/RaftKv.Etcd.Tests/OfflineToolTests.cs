@@ -51,8 +51,12 @@ public sealed class OfflineToolTests : IDisposable
         foreach (string file in (string[])[Named("cut"), Named("short"), Named("damaged")])
         {
             Assert.Contains(file, await FailAsync("snapshot", "status", file), StringComparison.Ordinal);
-            await FailAsync("snapshot", "restore", file, $"--data-dir={Named("server")}");
-            await FailAsync("snapshot", "restore", file, "--embedded", $"--data-dir={Named("new")}");
+            string[] refusals =
+            [
+                await FailAsync("snapshot", "restore", file, $"--data-dir={Named("server")}"),
+                await FailAsync("snapshot", "restore", file, "--embedded", $"--data-dir={Named("new")}"),
+            ];
+            Assert.All(refusals, refusal => Assert.Contains($"{file} is damaged", refusal, StringComparison.Ordinal));
             await Assert.ThrowsAsync<RaftKvException>(() => OpenAsync("new"));
         }
     }

@@ -10,6 +10,7 @@ using RaftKv.EtcdFiles.Members;
 using RaftKv.EtcdFiles.Snapshots;
 using RaftKv.Node;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using Command = System.CommandLine.Command;
 
 namespace RaftKv.Cli.Snapshots;
@@ -88,10 +89,19 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
             if (!parsed.GetValue(_isEmbedded) && !source.IsFolder && parsed.GetValue(_bump) > 0 != parsed.GetValue(_mark))
                 throw new SettingsException("--bump-revision and --mark-compacted must be given together");
             RestorePoint? point = _backups.Find(parsed, source, output, cancellationToken);
-            (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, source.Place, point)
-                : point is not null ? ForServers(parsed, point)
-                : (await ForServersAsync(parsed, source.Place, cancellationToken), null);
-            output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
+            try
+            {
+                (IReadOnlyList<string> directories, long? revision) = parsed.GetValue(_isEmbedded) ? ForApplications(parsed, source.Place, point)
+                    : point is not null ? ForServers(parsed, point)
+                    : (await ForServersAsync(parsed, source.Place, cancellationToken), null);
+                output.ReportDirectories(parsed.GetValue(_format)!, "Restored", directories, revision, BackupFolder.Describe(point));
+            }
+            catch (RaftKvException failure) when (StoreBackupFile.IsOne(source.Place) && failure.InnerException is StorageCorruptException)
+            {
+                throw new IOException(
+                    $"{UrlText.RedactOne(parsed.GetValue(_file)!)} is damaged ({failure.Message.TrimEnd('.')}). Use another backup; "
+                    + "raftkv salvage copies what is readable.", failure);
+            }
         });
         return keys.AddTo(command);
     }
