@@ -7,7 +7,7 @@ namespace RaftKv.Caching;
 /// Implements <see cref="HybridCache"/> on FusionCache. FusionCache's own adapter differs from Microsoft's implementation in many details, which
 /// HybridCacheComparisonTests covers.
 /// </summary>
-internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : HybridCache, IDisposable
+internal sealed class LocalHybridCache(IFusionCache cache, TagEntries tagEntries, EntryRules rules) : HybridCache, IDisposable
 {
     private static readonly FusionCacheEntryOptions Everywhere =
         new() { AllowBackgroundBackplaneOperations = false, ReThrowBackplaneExceptions = false };
@@ -134,6 +134,11 @@ internal sealed class LocalHybridCache(IFusionCache cache, EntryRules rules) : H
     private Task StartRemoval(string key) => cache.RemoveAsync(key, Everywhere, CancellationToken.None).AsTask();
 
     // Uses Clear for the wildcard tag, because FusionCache's RemoveByTag("*") takes effect only on the other replicas.
-    private Task StartRemovalByTag(string tag) =>
-        tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : cache.RemoveByTagAsync(tag).AsTask();
+    private Task StartRemovalByTag(string tag) => tag == "*" ? cache.ClearAsync(allowFailSafe: true).AsTask() : RemoveOneTagAsync(tag);
+
+    private async Task RemoveOneTagAsync(string tag)
+    {
+        await tagEntries.EnsureAsync(tag).ConfigureAwait(false);
+        await cache.RemoveByTagAsync(tag).ConfigureAwait(false);
+    }
 }

@@ -16,6 +16,8 @@ public static class RaftKvCacheExtensions
 {
     private const string DefaultPrefix = "backplane/";
 
+    private delegate void AttachBackplane(IServiceProvider provider, IFusionCache cache, FusionCacheOptions options, LocalEntries entries);
+
     /// <summary>Adds a <see cref="HybridCache"/> whose sets, removals and removals by tag invalidate the copies on all other replicas.</summary>
     /// <param name="builder">The store.</param>
     /// <param name="configure">Sets FusionCache's options. Entries expire after five minutes by default.</param>
@@ -29,7 +31,7 @@ public static class RaftKvCacheExtensions
         this RaftKvBuilder builder, Action<FusionCacheOptions>? configure = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Action<IServiceProvider, IFusionCache, LocalReset> attach = AddBackplane(builder.Services, builder.Key, prefix);
+        AttachBackplane attach = AddBackplane(builder.Services, builder.Key, prefix);
         builder.Services.AddSingleton<HybridCache>(provider =>
         {
             FusionCacheOptions options = LocalHybridCache.CreateOptions(configure);
@@ -37,8 +39,8 @@ public static class RaftKvCacheExtensions
             bool hasSizeLimit = provider.GetRequiredService<IOptions<MemoryCacheOptions>>().Value.SizeLimit is not null;
             LocalEntries entries = new(hasSizeLimit ? provider.GetRequiredService<IMemoryCache>() : CreateMemoryCache(), isolatesKeys: hasSizeLimit);
             FusionCache cache = new(options, entries, provider.GetService<ILogger<FusionCache>>());
-            attach(provider, cache, new LocalReset(cache, options, entries));
-            return new LocalHybridCache(cache, new EntryRules(provider, hasSizeLimit, LoggerOf(provider)));
+            attach(provider, cache, options, entries);
+            return new LocalHybridCache(cache, new TagEntries(cache, options), new EntryRules(provider, hasSizeLimit, LoggerOf(provider)));
         });
         // Adds Microsoft's options, memory cache and serializers. It keeps the HybridCache that is already registered.
         builder.Services.AddHybridCache();
@@ -56,7 +58,7 @@ public static class RaftKvCacheExtensions
     public static IFusionCacheBuilder WithRaftKvBackplane(this IFusionCacheBuilder builder, string? storeKey = null, string prefix = DefaultPrefix)
     {
         ArgumentNullException.ThrowIfNull(builder);
-        Action<IServiceProvider, IFusionCache, LocalReset> attach = AddBackplane(builder.Services, storeKey, prefix);
+        AttachBackplane attach = AddBackplane(builder.Services, storeKey, prefix);
         (FusionCacheOptions? options, LocalEntries? entries) = (null, null);
         // This action runs when the cache is built, so it also sees a memory cache that is chosen after this call.
         builder.SetupOptionsAction += built =>
@@ -68,9 +70,9 @@ public static class RaftKvCacheExtensions
                     ? entries = new LocalEntries(memory, isolatesKeys: false)
                     : null!;
         };
-        return builder.WithPostSetup((provider, cache) => attach(provider, cache, new LocalReset(cache, options!, entries
+        return builder.WithPostSetup((provider, cache) => attach(provider, cache, options!, entries
             ?? throw new InvalidOperationException(
-                $"The cache '{cache.CacheName}' replaces SetupOptionsAction after WithRaftKvBackplane. Call WithRaftKvBackplane last."))));
+                $"The cache '{cache.CacheName}' replaces SetupOptionsAction after WithRaftKvBackplane. Call WithRaftKvBackplane last.")));
     }
 
     private static Func<IServiceProvider, IMemoryCache?> ChosenMemoryCache(IFusionCacheBuilder builder)
@@ -86,17 +88,19 @@ public static class RaftKvCacheExtensions
 
     private static ILogger LoggerOf(IServiceProvider provider) => provider.GetService<ILogger<KeyValueStore>>() ?? NullLogger<KeyValueStore>.Instance;
 
-    private static Action<IServiceProvider, IFusionCache, LocalReset> AddBackplane(IServiceCollection services, string? storeKey, string prefix)
+    private static AttachBackplane AddBackplane(IServiceCollection services, string? storeKey, string prefix)
     {
         // Notifications contain cache keys.
         services.AddSingleton(new ConfidentialPrefix(prefix, storeKey));
         HistoryBound.Add(services, _ => storeKey);
-        return (provider, cache, reset) =>
+        return (provider, cache, options, entries) =>
         {
             IKeyValueStore store = provider.GetKeyedService<IKeyValueStore>(storeKey) ?? throw new InvalidOperationException(
                 $"No store is registered for the backplane of the cache '{cache.CacheName}'. Call AddRaftKv or AddRaftKvClient. "
                 + "If the store has a key, pass it as storeKey.");
-            new StoreBackplane(store, prefix, cache, reset, provider.GetService<TimeProvider>() ?? TimeProvider.System, LoggerOf(provider)).Attach();
+            TimeProvider time = provider.GetService<TimeProvider>() ?? TimeProvider.System;
+            LocalReset reset = new(cache, options, entries);
+            new StoreBackplane(store, prefix, cache, reset, new TagEntries(cache, options), time, LoggerOf(provider)).Attach();
         };
     }
 }

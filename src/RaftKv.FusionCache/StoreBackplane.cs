@@ -14,7 +14,8 @@ namespace RaftKv.Caching;
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "A token source without a timer holds nothing.")]
 internal sealed partial class StoreBackplane(
-    IKeyValueStore store, string prefix, IFusionCache cache, LocalReset reset, TimeProvider time, ILogger logger) : IFusionCacheBackplane
+    IKeyValueStore store, string prefix, IFusionCache cache, LocalReset reset, TagEntries tags, TimeProvider time, ILogger logger)
+    : IFusionCacheBackplane
 {
     private static readonly TimeSpan ConnectTimeMax = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan CheckInterval = TimeSpan.FromSeconds(5);
@@ -152,6 +153,7 @@ internal sealed partial class StoreBackplane(
                 // Reset if the previous value is not the last one received, as when a watch resumes on a cluster with another history.
                 if (AreSame(change.Previous, _received) && Read(change.Current) is { } message)
                 {
+                    await tags.EnsureForKeyAsync(message.CacheKey!).ConfigureAwait(false);
                     // Use the local time. FusionCache compares it with its entries' timestamps, which all come from the local clock if there is no
                     // second level.
                     if (!cache.HasDistributedCache)

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Caching.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
@@ -50,6 +51,25 @@ public sealed class InvalidationTests : IDisposable
         Assert.Single(await test.KeysAsync());
         await caches[0].RemoveByTagAsync("*");
         await Until.True(async () => await PeekAsync(caches[1], "kept") is null, "the wildcard has arrived");
+    }
+
+    [Fact]
+    public async Task A_read_that_first_looks_up_a_tag_does_not_undo_its_concurrent_removal()
+    {
+        await using TestStore test = await TestStore.StartAsync();
+        using PausingMemoryCache memory = new("tag of a");
+        HybridCache cache = Build(test.Store, services => new RaftKvBuilder(
+                services.AddSingleton<IMemoryCache>(memory).Configure<MemoryCacheOptions>(options => options.SizeLimit = 1 << 20)).AddHybridCache())
+            .GetRequiredService<HybridCache>();
+        await FillAsync(cache, "a");
+        Task read = Task.Run(async () => await PeekAsync(cache, "a"));
+        await Until.True(() => memory.HasPaused || read.IsCompleted, "the read creates the tag's entry");
+
+        ValueTask removal = cache.RemoveByTagAsync("tag of a");
+        memory.Resume();
+        await Task.WhenAll(read, removal.AsTask());
+
+        Assert.Null(await PeekAsync(cache, "a"));
     }
 
     [Fact]
