@@ -1,5 +1,6 @@
 using System.Text.RegularExpressions;
 using Microsoft.Playwright;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
 
@@ -21,7 +22,10 @@ public sealed class BrowserTests
         IPage page = await browser.NewPageAsync(width: 1200, height: 900);
         await page.GotoAsync(shop.ConsoleOf(1));
         await Assertions.Expect(page.Locator("#health")).ToHaveAttributeAsync("data-state", "good");
-        int leader = (await page.Locator("#health").InnerTextAsync())["Member ".Length] - '0';
+        string health = "";
+        await Until.True(
+            async () => (health = await page.Locator("#health").InnerTextAsync()).StartsWith("Member ", StringComparison.Ordinal), "a member leads");
+        int leader = health["Member ".Length] - '0';
         await page.GotoAsync(shop.ConsoleOf(leader % 3 + 1));
         IPage phone = await browser.NewPageAsync(width: 390, height: 780, isDark: true);
         await phone.GotoAsync(page.Url);
