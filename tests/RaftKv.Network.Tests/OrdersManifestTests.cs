@@ -71,7 +71,7 @@ public sealed class OrdersManifestTests
         return manifests.Select(manifest => manifest.RootNode).Single(root => root["kind"].ToString() == kind);
     }
 
-    // Only the volume's path and the secret are others than in a pod.
+    // Only the volume's path and the secret differ from a pod's. The pod has no zone label, so that variable is empty.
     private static void Start(TestNetwork network, TestHost pod, YamlNode container)
     {
         ProcessStartInfo start = new("dotnet", [Path.Combine(AppContext.BaseDirectory, "Orders.dll")]);
@@ -79,7 +79,7 @@ public sealed class OrdersManifestTests
         {
             start.Environment[variable["name"].ToString()] = variable.Children.TryGetValue("value", out YamlNode? value)
                 ? value.ToString().Replace("/data", Path.Combine(network.Folder, pod.Name), StringComparison.Ordinal)
-                : "the secret of the shop's replicas";
+                : ((YamlMappingNode)variable["valueFrom"]).Children.ContainsKey("secretKeyRef") ? "the secret of the shop's replicas" : "";
         }
         pod.Start(start);
     }
