@@ -53,10 +53,13 @@ public sealed class MixedTransferTests
         Task<Func<string, Task<string>>> Start(int member) => (member == 2 ? isReceiverReleased : areSendersReleased)
             ? libraries.Call<Task<Func<string, Task<string>>>>(typeof(MixedTransferTests), nameof(StartAsync), folder.Path, member, addresses)
             : StartAsync(folder.Path, member, addresses);
-        Func<string, Task<string>>[] members = await Task.WhenAll(Start(0), Start(1), Start(2));
+        // The receiver is part of the first quorum, because a leader would activate its newest format without a member that has never responded.
+        Func<string, Task<string>>[] first = await Task.WhenAll(Start(0), Start(2));
+        await first[1]("describe");
+        Func<string, Task<string>>[] members = [first[0], await Start(1), first[1]];
         try
         {
-            await members[2]("describe");
+            await members[1]("describe");
             await members[2]("stop");
             string expected = await members[0]("fill");
             await Until.True(() => !IsInLog(folder.Path, 0) && !IsInLog(folder.Path, 1), "the senders have released the first put");
