@@ -31,7 +31,9 @@ internal sealed class MemberRegistry
         _founding.Members.AddRange(_options.Members.Select(Founding));
         if (_founding.Members.All(member => EtcdIds.Node(member.ID) != _self))
             _founding.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
-        store.Diagnostics.ServerNameOf = NameOf;
+        // The default name does not tell the members apart.
+        string unnamed = new EtcdApiOptions().Name;
+        store.Diagnostics.ServerNameOf = node => NameOf(node) is var name && name != unnamed ? name : "";
     }
 
     public ulong ClusterId => Own.Cluster;
