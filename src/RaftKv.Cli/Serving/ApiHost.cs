@@ -9,6 +9,7 @@ using RaftKv.Cli.Settings;
 using RaftKv.Etcd;
 using RaftKv.Etcd.Calls;
 using RaftKv.Etcd.Listening;
+using RaftKv.Etcd.Members;
 using RaftKv.WebConsole;
 
 namespace RaftKv.Cli;
@@ -45,6 +46,7 @@ internal static class ApiHost
         });
         builder.WebHost.ConfigureKestrel(ports.Listen);
         WebApplication app = builder.Build();
+        store.Diagnostics.ServerNameOf = app.Services.GetRequiredService<MemberRegistry>().NameOf;
         DirectCalls direct = app.Services.GetRequiredService<DirectCalls>();
         app.Use(next => http => ClientPorts.ServesGrpc(http) ? direct.ServeAsync(http, next) : next(http)).UseRouting();
         ports.Restrict(app);

@@ -31,9 +31,6 @@ internal sealed class MemberRegistry
         _founding.Members.AddRange(_options.Members.Select(Founding));
         if (_founding.Members.All(member => EtcdIds.Node(member.ID) != _self))
             _founding.Members.Add(Present(new Member { ID = (ulong)_self.Value }));
-        // The default name does not tell the members apart.
-        string unnamed = new EtcdApiOptions().Name;
-        store.Diagnostics.ServerNameOf = node => NameOf(node) is var name && name != unnamed ? name : "";
     }
 
     public ulong ClusterId => Own.Cluster;
@@ -117,7 +114,8 @@ internal sealed class MemberRegistry
         },
         cancellationToken);
 
-    private string NameOf(NodeId node)
+    /// <summary>Returns a member's published name, or an empty string if it is not known.</summary>
+    public string NameOf(NodeId node)
     {
         try
         {
