@@ -10,20 +10,12 @@ namespace RaftKv.Storage.Mvcc;
 internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = VersionWalk.SortBytesMax)
 {
     private const long SortBytesMax = 64 << 20;
-    private const int ValueBytesKept = 64;
 
     private readonly VersionFinder _finder = new(versions);
     private byte[] _key = [];
 
     /// <summary>Receives a version, which is valid only during the call.</summary>
     public delegate void Visitor(ReadOnlySpan<byte> key, in VersionRecord version);
-
-    // A copy of a key and its version. The version is null if it must be looked up again.
-    private sealed record Copied((long Revision, int Order) Place, byte[] Key, byte[]? Version, bool IsRun)
-    {
-        // The memory use, including object overhead.
-        public long Bytes => Key.Length + (Version?.Length ?? 0) + 128;
-    }
 
     /// <summary>Visits the versions.</summary>
     /// <param name="keptAt">Compacted versions are included if they were still current at this revision.</param>
@@ -65,57 +57,32 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
     private void WalkCompacted(long compacted, long keptAt, Visitor visit)
     {
         var all = new KeyInterval(default, new byte[1]);
+        VersionSorter sorter = new(sortBytesMax);
         (long Revision, int Order) done = default;
-        for (bool more = true; more;)
+        do
         {
-            List<Copied> next = Next(versions.Scan(all, keptAt), done, compacted, out more);
-            foreach (Copied copied in next)
-                visit(copied.Key, Find(copied));
-            done = next.Count > 0 ? next[^1].Place : done;
+            sorter.Clear();
+            for (VersionScan scan = versions.Scan(all, keptAt); scan.MoveNext();)
+            {
+                VersionRecord record = scan.Record;
+                if (record.Place.CompareTo(done) > 0 && record.ModRevision <= compacted)
+                    sorter.Add(scan.Key, record);
+            }
+            foreach (VersionSorter.Entry entry in sorter.Sort())
+            {
+                visit(sorter.KeyOf(entry), Find(sorter, entry));
+                done = entry.Place;
+            }
         }
+        while (sorter.HasDropped);
     }
 
-    private VersionRecord Find(Copied copied)
+    private VersionRecord Find(VersionSorter sorter, VersionSorter.Entry entry)
     {
-        if (copied.Version is { } kept)
-            return VersionRecord.Parse(kept, copied.IsRun);
+        if (entry.VersionLength > 0)
+            return VersionRecord.Parse(sorter.VersionOf(entry), entry.IsRun);
         versions.Reader.Pin();
-        Invariant.Check(_finder.TryFind(copied.Key, copied.Place, out VersionRecord found) && found.Place == copied.Place);
+        Invariant.Check(_finder.TryFind(sorter.KeyOf(entry), entry.Place, out VersionRecord found) && found.Place == entry.Place);
         return found;
-    }
-
-    // Returns the next versions after a position, in order, as many as fit the sort memory.
-    private List<Copied> Next(VersionScan scan, (long Revision, int Order) done, long compacted, out bool more)
-    {
-        var found = new List<Copied>();
-        (long Revision, int Order) end = (compacted, int.MaxValue);
-        long bytes = 0;
-        more = false;
-        while (scan.MoveNext())
-        {
-            VersionRecord record = scan.Record;
-            if (record.Place.CompareTo(done) <= 0 || record.Place.CompareTo(end) > 0)
-                continue;
-            found.Add(new Copied(record.Place, scan.Key.ToArray(), Copy(record), record.IsRun));
-            bytes += found[^1].Bytes;
-            if (bytes <= sortBytesMax || found.Count < 2)
-                continue;
-            found.Sort((left, right) => left.Place.CompareTo(right.Place));
-            found.RemoveRange(found.Count / 2, found.Count - found.Count / 2);
-            end = found[^1].Place;
-            bytes = found.Sum(copied => copied.Bytes);
-            more = true;
-        }
-        found.Sort((left, right) => left.Place.CompareTo(right.Place));
-        return found;
-    }
-
-    private static byte[]? Copy(in VersionRecord record)
-    {
-        if (record.Value.Length > ValueBytesKept)
-            return null;
-        var version = new byte[VersionRecord.HeaderBytesMax + record.Value.Length];
-        Array.Resize(ref version, record.Write(version));
-        return version;
     }
 }
