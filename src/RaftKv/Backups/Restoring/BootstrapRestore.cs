@@ -22,8 +22,8 @@ internal sealed class BootstrapRestore(
     private const string ScratchFolder = "restore";
     private const int PieceBytesMax = 1 << 20;
 
-    // Pipelining: one piece is being logged and one is being applied while the next is read.
-    private const int PiecesInFlightMax = 2;
+    // Pieces are read, logged and applied by different threads. A few in flight keep each thread busy while another one pauses.
+    private const int PiecesInFlightMax = 4;
 
     // Room for the command's source, offset and length fields.
     private const int CommandOverhead = 256;
@@ -129,7 +129,8 @@ internal sealed class BootstrapRestore(
             Warn(warning);
         Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
         StoreMemory memory = options.DivideMemory();
-        using IStorageDirectory scratch = machine.Directory.OpenDirectory(ScratchFolder);
+        // Every attempt builds this store again, and the log makes its content durable.
+        using UnflushedDirectory scratch = new(machine.Directory.OpenDirectory(ScratchFolder));
         using MvccStore store = new StateBuilder(place, plan, new MvccOptions { CacheBytes = memory.CacheBytes }, null).Build(scratch, false);
         using (MvccWriteTransaction batch = store.BeginWrite())
         {
@@ -144,7 +145,7 @@ internal sealed class BootstrapRestore(
         (long offset, long sent) = (0, progress?.Offset ?? 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.Newest + StoreRecovery.RevisionBump;
-        Queue<(LoadCommand, Task)> inFlight = new();
+        Queue<(Piece, Task)> inFlight = new();
         Task sending = Task.CompletedTask;
         Stream(view, revision, hasTimes, memory.AnswerBytes, bytes =>
         {
@@ -152,7 +153,8 @@ internal sealed class BootstrapRestore(
             for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
             {
                 ReadOnlyMemory<byte> piece = bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at));
-                sending = EnqueueAsync(sending, inFlight, new(source, offset + at, piece.ToArray()));
+                ReadOnlyMemory<byte> command = CommandCodec.Write(new LoadCommand(source, offset + at, piece));
+                sending = EnqueueAsync(sending, inFlight, new Piece(source, offset + at, piece.Length, command));
             }
             offset += bytes.Length;
             reporter.Progress(() => $"has sent {FindingText.Size(offset)} of the restored state to the cluster");
@@ -196,7 +198,7 @@ internal sealed class BootstrapRestore(
         take(entries.Written);
     }
 
-    private async Task EnqueueAsync(Task previous, Queue<(LoadCommand, Task)> inFlight, LoadCommand piece)
+    private async Task EnqueueAsync(Task previous, Queue<(Piece, Task)> inFlight, Piece piece)
     {
         await previous.InPlace();
         await ConfirmAsync(inFlight, left: PiecesInFlightMax - 1).InPlace();
@@ -204,11 +206,11 @@ internal sealed class BootstrapRestore(
             inFlight.Enqueue((piece, TryProposeAsync(piece)));
     }
 
-    private async Task TryProposeAsync(LoadCommand piece)
+    private async Task TryProposeAsync(Piece piece)
     {
         try
         {
-            await node.ProposeAsync(CommandCodec.Write(piece), cancellationToken).InPlace();
+            await node.ProposeAsync(piece.Command, cancellationToken).InPlace();
         }
         catch (RaftKvException)
         {
@@ -217,11 +219,11 @@ internal sealed class BootstrapRestore(
     }
 
     // The store rejects all pieces after a missing one. So after a retry, confirm every piece in flight before sending another.
-    private async Task ConfirmAsync(Queue<(LoadCommand, Task)> inFlight, int left)
+    private async Task ConfirmAsync(Queue<(Piece, Task)> inFlight, int left)
     {
         while (inFlight.Count > left)
         {
-            (LoadCommand piece, Task proposal) = inFlight.Dequeue();
+            (Piece piece, Task proposal) = inFlight.Dequeue();
             await _threads.Wait(proposal);
             if (IsPast(piece))
                 continue;
@@ -231,13 +233,13 @@ internal sealed class BootstrapRestore(
     }
 
     // A member that has lost leadership keeps proposing through the new leader, which is faster than having that leader rebuild the state.
-    private async Task RetryAsync(LoadCommand piece)
+    private async Task RetryAsync(Piece piece)
     {
         while (!IsPast(piece))
         {
             try
             {
-                await _threads.Wait(node.ProposeAsync(CommandCodec.Write(piece), cancellationToken));
+                await _threads.Wait(node.ProposeAsync(piece.Command, cancellationToken));
             }
             catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
             {
@@ -253,11 +255,11 @@ internal sealed class BootstrapRestore(
         }
     }
 
-    private bool IsApplied(LoadCommand piece, out LoadProgress? progress) => !IsPending(out progress)
-        || (progress?.Offset >= piece.Offset + piece.Piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
+    private bool IsApplied(Piece piece, out LoadProgress? progress) => !IsPending(out progress)
+        || (progress?.Offset >= piece.Offset + piece.Length && progress.Source.Span.SequenceEqual(piece.Source.Span));
 
     // Returns true if the piece was applied, and false if the store expects it next or no load has begun. Throws otherwise.
-    private bool IsPast(LoadCommand piece)
+    private bool IsPast(Piece piece)
     {
         if (IsApplied(piece, out LoadProgress? progress))
             return true;
@@ -269,4 +271,7 @@ internal sealed class BootstrapRestore(
     private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);
 
     private void Warn(string warning) => BackupLog.RestoreWarning(StoreLog.Of(options), node.Status.NodeId, warning);
+
+    // An encoded LoadCommand, and its place in the stream.
+    private sealed record Piece(ReadOnlyMemory<byte> Source, long Offset, int Length, ReadOnlyMemory<byte> Command);
 }
