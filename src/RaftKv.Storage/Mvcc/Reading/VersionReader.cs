@@ -123,7 +123,7 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     {
         long valueLength = record.ValueLength;
         int length = key.Length + (keysOnly ? 0 : (int)valueLength);
-        Memory<byte> bytes = length <= buffer.Length ? buffer[..length] : new byte[length];
+        Memory<byte> bytes = length <= buffer.Length ? buffer[..length] : GC.AllocateUninitializedArray<byte>(length);
         if (length <= buffer.Length)
             buffer = buffer[length..];
         key.CopyTo(bytes.Span);

@@ -87,7 +87,8 @@ internal sealed unsafe class PageCache : IDisposable
                 _frames.Free((long)frame);
                 return (byte*)entry->Frame;
             }
-            entry->Referenced = 1;
+            // Only a second access earns a second chance. Otherwise pages that are read once, such as large values, would displace the keys.
+            entry->Referenced = 0;
             Volatile.Write(ref entry->Frame, (long)frame);
             return frame;
         }

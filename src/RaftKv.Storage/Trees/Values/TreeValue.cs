@@ -26,16 +26,22 @@ internal static class TreeValue
     /// <inheritdoc cref="Copy" path="/exception"/>
     public static void Read(PageReader reader, PagePointer fragments, ValueReference value, Span<byte> destination)
     {
+        ReadOnlySpan<byte> first = value is { IsFragments: true, StoredLength: > 0 } ? Fragments.Get(reader, fragments, value, 0) : [];
         if (!value.IsCompressed)
         {
-            ReadStored(reader, fragments, value, destination[..value.StoredLength]);
+            ReadStored(reader, fragments, value, first, destination[..value.StoredLength]);
+            return;
+        }
+        if (first.Length == value.StoredLength)
+        {
+            Decompress(reader.File, fragments, value, first, destination);
             return;
         }
         byte[] buffer = ArrayPool<byte>.Shared.Rent(value.StoredLength);
         try
         {
             Span<byte> block = buffer.AsSpan(0, value.StoredLength);
-            ReadStored(reader, fragments, value, block);
+            ReadStored(reader, fragments, value, first, block);
             Decompress(reader.File, fragments, value, block, destination);
         }
         finally
@@ -55,14 +61,15 @@ internal static class TreeValue
             $"the compressed value at {place} is not an LZ4 block of {value.Length} bytes");
     }
 
-    private static void ReadStored(PageReader reader, PagePointer fragments, ValueReference value, Span<byte> destination)
+    private static void ReadStored(PageReader reader, PagePointer fragments, ValueReference value, ReadOnlySpan<byte> first, Span<byte> destination)
     {
         if (!value.IsFragments)
         {
             reader.File.ReadRun(value.Run, destination);
             return;
         }
-        for (int done = 0; done < destination.Length;)
+        first.CopyTo(destination);
+        for (int done = first.Length; done < destination.Length;)
         {
             ReadOnlySpan<byte> fragment = Fragments.Get(reader, fragments, value, done);
             fragment.CopyTo(destination[done..]);
