@@ -468,6 +468,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async ValueTask CompactAsync(long revision, CancellationToken cancellationToken = default) =>
         await _proposer.RunAsync(new CompactCommand(revision), cancellationToken).InPlace();
 
+    /// <inheritdoc cref="StoreReader.WaitForSweepAsync"/>
+    internal Task WaitForSweepAsync(CancellationToken cancellationToken) => _reader.WaitForSweepAsync(cancellationToken);
+
     /// <summary>
     /// Removes everything that was deleted or overwritten before the call from the files of every member, while the cluster keeps serving. This
     /// discards the whole history, as <see cref="CompactAsync"/> does, and deletes the files that were set aside as damaged.

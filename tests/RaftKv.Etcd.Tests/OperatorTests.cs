@@ -55,11 +55,7 @@ public sealed class OperatorTests
         string status = await Etcdctl.RunAsync(server, "get none -w json");
         string revision = status.Split("\"revision\":")[1].Split(',')[0];
         await Etcdctl.RunAsync(server, $"compact {revision} --physical");
-        for (int i = 0; i < 100 && answer != "OK\n"; i++)
-        {
-            await Etcdctl.RunAsync(server, "alarm disarm");
-            answer = await Etcdctl.RunAsync(server, "put small 1");
-        }
-        Assert.Equal("OK\n", answer);
+        await Etcdctl.RunAsync(server, "alarm disarm");
+        Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "put small 1"));
     }
 }

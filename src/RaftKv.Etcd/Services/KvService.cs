@@ -97,7 +97,18 @@ internal sealed class KvService(
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
-        await store.CompactAsync(request.Revision, context.CancellationToken).ConfigureAwait(false);
+        try
+        {
+            await store.CompactAsync(request.Revision, context.CancellationToken).ConfigureAwait(false);
+        }
+        catch (CompactedException) when (request.Physical)
+        {
+            // As in etcd, a client whose first call has timed out can wait again.
+            await store.WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
+            throw;
+        }
+        if (request.Physical)
+            await store.WaitForSweepAsync(context.CancellationToken).ConfigureAwait(false);
         return new CompactionResponse { Header = headers.Now() };
     }
 

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using RaftKv.Images;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Storage.Mvcc;
@@ -17,6 +18,8 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
 {
     // A page is cut short at this size, so that large values do not make it huge.
     private const long PageBytesMax = 1024 * 1024;
+
+    private static readonly TimeSpan SweepPollPause = TimeSpan.FromMilliseconds(10);
 
     // One index per store instance, so that the index is discarded when a state transfer replaces the store.
     private readonly ConditionalWeakTable<MvccStore, CreationIndex> _indexes = [];
@@ -65,6 +68,13 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
     /// Whether data read earlier from the given store may still be served: the store was not replaced, and the member still serves reads.
     /// </summary>
     public bool Serves(MvccStore? store) => store == machine.Store && node.Status is { StopReason: null, IsRebuilding: false, IsWitness: false };
+
+    /// <summary>Waits until this member has freed the space of the compacted history, or no longer serves its store.</summary>
+    public async Task WaitForSweepAsync(CancellationToken cancellationToken)
+    {
+        while (machine.Store is { CompactionPending: true } store && Serves(store))
+            await Task.Delay(SweepPollPause, Scheduler.Of(node.Time), cancellationToken).InPlace();
+    }
 
     /// <summary>Opens an image of the store's current state.</summary>
     public StoreImage OpenImage()
