@@ -75,6 +75,7 @@ public sealed class KeyValueWorkload : Workload
         new KeyValueStateMachine(directory, member.Value % 2 == 0 ? FilesOfLarge : Files, wakesWatchesInline: true)
         {
             SessionsMax = StoreFeatureSetup.SessionsMax(StoreFeatures),
+            TidySteps = member.Value % 3 == 0 ? 64 : 4,
         };
 
     /// <inheritdoc/>
@@ -466,8 +467,15 @@ public sealed class KeyValueWorkload : Workload
     private Task VerifyAsync(SimulatedNode node)
     {
         using StoreBackup checkpoint = Machine(node).Store.BeginBackup();
-        if (checkpoint.FindDefects(progress: null).Count > 0)
-            DamageFound(node);
+        try
+        {
+            if (checkpoint.FindDefects(progress: null).Count > 0)
+                DamageFound(node);
+        }
+        catch (StorageFailedException) when (node.Disk.IsOff)
+        {
+            // An injected power failure has ended the process.
+        }
         return Task.CompletedTask;
     }
 

@@ -22,9 +22,6 @@ public sealed class KeyValueStateMachine
     : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IFormatAwareSnapshots,
         IErasingMachine, IDisposable
 {
-    // Versions removed or pages moved in one round: well under a millisecond of work.
-    private const int TidySteps = 64;
-
     private readonly MvccOptions _options;
     private IStorageDirectory? _directory;
 
@@ -120,6 +117,12 @@ public sealed class KeyValueStateMachine
 
     /// <inheritdoc cref="OperationRunner.AnswerBytesLeft"/>
     internal long AnswerBytesMax { get; set; } = long.MaxValue;
+
+    /// <summary>
+    /// Versions removed or pages moved in one round, by default well under a millisecond of work. Simulations lower it, so that checkpoints, dumps
+    /// and crashes interrupt the short compactions of their small stores.
+    /// </summary>
+    internal int TidySteps { get; init; } = 64;
 
     /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;

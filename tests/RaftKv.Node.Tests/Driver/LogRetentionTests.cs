@@ -11,6 +11,7 @@ public sealed class LogRetentionTests
 
     private bool _isShort;
     private bool _isLow;
+    private LogIndex _erased;
 
     [Theory]
     [InlineData(100, false)]
@@ -94,6 +95,18 @@ public sealed class LogRetentionTests
         Assert.Equal(Last, retention.Next(Last, nowTick: 3));
     }
 
+    [Fact]
+    public void An_erasure_cancels_a_transfer_of_an_older_snapshot()
+    {
+        OpenSnapshot snapshot = new();
+        LogRetention retention = Applied(100, givesState: true, snapshot);
+        Assert.Null(retention.Next(Last, nowTick: 1));
+        _erased = Last;
+
+        Assert.Equal(Last, retention.Next(Last, nowTick: 2));
+        Assert.True(snapshot.IsCancelled);
+    }
+
     private LogRetention Applied(int entryBytes, bool givesState, OpenSnapshot? sent = null, long keptBytesMax = 256 << 20)
     {
         NodeId self = new(1);
@@ -108,6 +121,7 @@ public sealed class LogRetentionTests
             LogBytesKeptWhenLow = 3 << 20,
             IsShortOfRoom = () => _isShort,
             IsLowOnSpace = () => _isLow,
+            ErasedThrough = () => _erased,
         };
         LogRetention retention = new(options, core.Status);
         if (sent is not null)
