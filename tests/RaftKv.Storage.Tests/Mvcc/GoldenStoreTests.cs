@@ -26,25 +26,22 @@ public class GoldenStoreTests
             File.WriteAllText(golden, Pack(Make(version)));
         var disk = new SimulatedDisk(new SplittableRandom(1));
         disk.WriteFile("store.db", Unpack(File.ReadAllText(golden)));
-        using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
-        Assert.Empty(store.Check().Defects);
-        Assert.Equal(new StorePosition(3, 2), store.Applied);
-        using MvccReadTransaction view = store.BeginRead();
-        Assert.Equal(2 + 2 * Keys, view.Revision);
-        Assert.Equal(Keys, view.CompactedRevision);
-        Assert.Equal([7, 8, 9], view.GetBlob("facts"u8));
-        for (int i = 1; i < Keys; i++)
+        AssertData(disk, version);
+    }
+
+    [Fact]
+    public void A_dump_of_format_1_loads_with_its_data_and_accepts_writes()
+    {
+        string golden = Path.Combine(Path.GetDirectoryName(ThisFile())!, "GoldenDump1.txt");
+        var disk = new SimulatedDisk(new SplittableRandom(1));
+        if (Environment.GetEnvironmentVariable("RAFTKV_REWRITE") == "1")
         {
-            KeyValue found = view.Get(Key(i, version))!;
-            Assert.Equal(Value(i, 1, version), found.Value.ToArray());
-            Assert.Equal(2, found.Version);
-            Assert.Equal(i % 2, found.Lease);
+            disk.WriteFile("store.db", Make(PresentVersion));
+            using MvccStore source = MvccStore.Open(disk.Root, new MvccOptions());
+            File.WriteAllText(golden, Pack(DumpTests.Dump(source)));
         }
-        Assert.Null(view.Get(Key(0, version)));
-        Assert.Equal(Keys / 2, view.KeysOfLease(1).Count);
-        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
-        Assert.Equal(HashOf(Make(version)), hash);
-        GoOn(store);
+        DumpTests.Load(Unpack(File.ReadAllText(golden)), disk.Root, pieceBytes: 1000);
+        AssertData(disk, version: 5);
     }
 
     [Theory]
@@ -64,6 +61,29 @@ public class GoldenStoreTests
             Assert.Empty(store.Check().Defects);
         }
         Assert.Equal(HashOf(Make(version)), HashOf(disk.ReadFile("store.db")));
+    }
+
+    private static void AssertData(SimulatedDisk disk, int version)
+    {
+        using MvccStore store = MvccStore.Open(disk.Root, new MvccOptions());
+        Assert.Empty(store.Check().Defects);
+        Assert.Equal(new StorePosition(3, 2), store.Applied);
+        using MvccReadTransaction view = store.BeginRead();
+        Assert.Equal(2 + 2 * Keys, view.Revision);
+        Assert.Equal(Keys, view.CompactedRevision);
+        Assert.Equal([7, 8, 9], view.GetBlob("facts"u8));
+        for (int i = 1; i < Keys; i++)
+        {
+            KeyValue found = view.Get(Key(i, version))!;
+            Assert.Equal(Value(i, 1, version), found.Value.ToArray());
+            Assert.Equal(2, found.Version);
+            Assert.Equal(i % 2, found.Lease);
+        }
+        Assert.Null(view.Get(Key(0, version)));
+        Assert.Equal(Keys / 2, view.KeysOfLease(1).Count);
+        Assert.Equal(RevisionStatus.Ok, view.TryHash(0, out uint hash));
+        Assert.Equal(HashOf(Make(version)), hash);
+        GoOn(store);
     }
 
     private static void GoOn(MvccStore store)
