@@ -81,7 +81,7 @@ internal sealed class LoadOptions(ParseResult parsed)
             Count("--size", "Bytes of a value or a proposal (256)"),
             Count("--keys", "How many keys are stored"),
             Count("--minutes", "Length of endurance (10, at least 2) and of limits (20)"),
-            Count("--megabytes", "Of values in limits (2048), space (4), full-backup and backup-release (1024), and backup-encryption (256)"),
+            Count("--megabytes", "Of values in limits (2048), backup-encryption (256), and the other backups (1024)"),
             Count("--groups", "Groups of three members (1000)"),
             Count("--replicas", "Processes that find each other (20, at least 5)"),
             new Option<string>("--raftkv") { Description = "The raftkv program, native or not (that of this build)" },

@@ -6,16 +6,20 @@ using RaftKv.Released;
 namespace RaftKv.Load.Embedded;
 
 /// <summary>Puts, point reads and ranges of one embedded member, with today's libraries and with those of a release, in turns.</summary>
-/// <remarks>An uncached store has a page cache of a tenth of its data. Its file is still in the system's cache.</remarks>
+/// <remarks>
+/// An uncached store has a page cache of a tenth of its data. Its file is still in the system's cache. The turns are short, because the speed of a
+/// shared machine changes from second to second.
+/// </remarks>
 internal static class StoreAgainstRelease
 {
     private const int DataBytes = 20_000_000;
     private const int DistinctValues = 1000;
     private const int Writers = 100;
     private const int RangeKeys = 100;
-    private const int WarmUps = 3;
+    private const int WarmUps = 2;
+    private const int Turns = 8;
 
-    private static readonly TimeSpan Duration = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan Turn = TimeSpan.FromMilliseconds(50);
     private static readonly int[] Sizes = [256, 1024, 4096];
     private static readonly string[] Operations = ["point reads", $"ranges of {RangeKeys} keys", "puts"];
 
@@ -33,48 +37,64 @@ internal static class StoreAgainstRelease
         Type type = typeof(StoreAgainstRelease);
         string configuration = type.Assembly.GetCustomAttribute<AssemblyConfigurationAttribute>()!.Configuration;
         LibraryContext release = new(Path.Combine(options.Release!, "src", "RaftKv", "bin", configuration, "net10.0"));
-        string folder = Path.Combine(directory, "speed");
-        (Readings Readings, Func<byte[][], bool, Task<double[]>> Measure)[] sides =
-        [
-            (new Readings("this build"), (values, isCached) => MeasureAsync(folder, values, isCached)),
-            (new Readings("release"), (values, isCached) => release.Call<Task<double[]>>(type, nameof(MeasureAsync), folder, values, isCached)),
-        ];
-        for (int run = 0; run < WarmUps * sides.Length; run++)
-            await sides[run % sides.Length].Measure(Values(Sizes[1], isJson: true), run < sides.Length);
+        Readings[] readings = [new("this build"), new("release")];
+        for (int run = 0; run < WarmUps; run++)
+            await CompareAsync(release, directory, Values(Sizes[1], isJson: true), isCached: run == 0);
         bool[] both = [false, true];
-        foreach ((int size, bool isJson, bool isCached, int run) in
+        foreach ((int size, bool isJson, bool isCached) in
             from size in options.SizesOr(Sizes) from isJson in both from isCached in both from run in Enumerable.Range(0, options.Runs)
-            select (size, isJson, isCached, run))
+            select (size, isJson, isCached))
         {
-            byte[][] values = Values(size, isJson);
             string what = $"{(isJson ? "JSON" : "random")} values of {size:N0} B, {(isCached ? "cached" : "uncached")}";
-            foreach ((Readings readings, Func<byte[][], bool, Task<double[]>> measure) in run % 2 == 0 ? sides : Enumerable.Reverse(sides))
+            foreach ((Readings side, double[] rates) in readings.Zip(await CompareAsync(release, directory, Values(size, isJson), isCached)))
             {
-                foreach ((string operation, double rate) in Operations.Zip(await measure(values, isCached)))
-                    readings.Add($"{operation}, {what}", rate, "/s", Target.RatioAtLeast(0.85));
+                foreach ((string operation, double rate) in Operations.Zip(rates))
+                    side.Add($"{operation}, {what}", rate, "/s", Target.RatioAtLeast(0.85));
             }
         }
-        return sides[0].Readings.Beside(sides[1].Readings);
+        return readings[0].Beside(readings[1]);
     }
 
-    /// <summary>Returns the rate of each operation. Runs with the libraries that this copy was loaded with.</summary>
-    public static async Task<double[]> MeasureAsync(string directory, byte[][] values, bool isCached)
+    /// <summary>
+    /// Opens and fills a store. Returns it with a function for each operation, which measures its rate for one turn. Runs with the libraries that
+    /// this copy was loaded with.
+    /// </summary>
+    public static async Task<(IAsyncDisposable Store, Func<Task<double>>[] Rates)> OpenAsync(string directory, byte[][] values, bool isCached)
     {
         byte[][] keys = [.. Enumerable.Range(0, DataBytes / values[0].Length).Select(number => Encoding.ASCII.GetBytes($"/load/{number:D10}"))];
-        double[] rates;
-        await using (KeyValueStore store = await KeyValueStore.OpenAsync(
-            new KeyValueStoreOptions { DataDirectory = directory, CacheBytes = isCached ? 256 << 20 : DataBytes / 10 }))
+        KeyValueStore store = await KeyValueStore.OpenAsync(
+            new KeyValueStoreOptions { DataDirectory = directory, CacheBytes = isCached ? 256 << 20 : DataBytes / 10 });
+        foreach (int[] some in Enumerable.Range(0, keys.Length).Chunk(10 * Writers))
+            await Task.WhenAll(some.Select(number => store.PutAsync(keys[number], values[number % values.Length]).AsTask()));
+        return (store,
+        [
+            () => RateAsync(1, () => store.GetAsync(keys[Random.Shared.Next(keys.Length)])),
+            () => RateAsync(1, () => Range(store, keys, Random.Shared.Next(keys.Length - RangeKeys))),
+            () => RateAsync(Writers, () => store.PutAsync(keys[Random.Shared.Next(keys.Length)], values[Random.Shared.Next(values.Length)])),
+        ]);
+    }
+
+    // Returns the rate of each operation, first for this build and then for the release.
+    private static async Task<double[][]> CompareAsync(LibraryContext release, string directory, byte[][] values, bool isCached)
+    {
+        string folder = Path.Combine(directory, "speed");
+        (IAsyncDisposable Store, Func<Task<double>>[] Rates)[] sides =
+        [
+            await OpenAsync(Path.Combine(folder, "today"), values, isCached),
+            await release.Call<Task<(IAsyncDisposable, Func<Task<double>>[])>>(
+                typeof(StoreAgainstRelease), nameof(OpenAsync), Path.Combine(folder, "release"), values, isCached),
+        ];
+        double[][] rates = [new double[Operations.Length], new double[Operations.Length]];
+        await using (sides[0].Store)
+        await using (sides[1].Store)
         {
-            foreach (int[] some in Enumerable.Range(0, keys.Length).Chunk(10 * Writers))
-                await Task.WhenAll(some.Select(number => store.PutAsync(keys[number], values[number % values.Length]).AsTask()));
-            rates =
-            [
-                await RateAsync(1, () => store.GetAsync(keys[Random.Shared.Next(keys.Length)])),
-                await RateAsync(1, () => Range(store, keys, Random.Shared.Next(keys.Length - RangeKeys))),
-                await RateAsync(Writers, () => store.PutAsync(keys[Random.Shared.Next(keys.Length)], values[Random.Shared.Next(values.Length)])),
-            ];
+            for (int operation = 0; operation < Operations.Length; operation++)
+            {
+                for (int turn = 0; turn < 2 * Turns; turn++)
+                    rates[turn % 2][operation] += await sides[turn % 2].Rates[operation]() / Turns;
+            }
         }
-        Directory.Delete(directory, recursive: true);
+        Directory.Delete(folder, recursive: true);
         return rates;
     }
 
@@ -93,7 +113,7 @@ internal static class StoreAgainstRelease
         long[] counts = await Task.WhenAll(Enumerable.Range(0, clients).Select(_ => Task.Run(async () =>
         {
             long count = 0;
-            for (; Stopwatch.GetElapsedTime(start) < Duration; count++)
+            for (; Stopwatch.GetElapsedTime(start) < Turn; count++)
                 await request();
             return count;
         })));

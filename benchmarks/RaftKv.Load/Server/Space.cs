@@ -7,10 +7,11 @@ namespace RaftKv.Load.Server;
 
 /// <summary>
 /// The bytes in use for each byte of live data, beside etcd: after one put of each key, and after ten more in random order and a compaction. It also
-/// takes over a nearly full etcd, and with <c>--release</c> compares the store's speed with that release.
+/// takes over a nearly full etcd, and with <c>--release</c> compares the store's speed and its backups with that release.
 /// </summary>
 internal sealed class Space : IMeasurement
 {
+    private const int LiveMegabytes = 20;
     private const int Overwrites = 10;
     private const int LargeBytesMin = 1000;
     private const double QuotaShare = 0.9;
@@ -27,7 +28,10 @@ internal sealed class Space : IMeasurement
         IReadOnlyList<Figure> figures = options.Etcd is { } etcd
             ? await CompareAsync(options, etcd, directory)
             : [Figure.Failure(Name, "etcd is not on the PATH: name it with --etcd")];
-        return options.Release is null ? figures : [.. figures, .. await StoreAgainstRelease.RunAsync(options, directory)];
+        if (options.Release is null)
+            return figures;
+        IReadOnlyList<Figure> speeds = await StoreAgainstRelease.RunAsync(options, directory);
+        return [.. figures, .. speeds, .. await new BackupAgainstRelease().RunAsync(options, directory)];
     }
 
     private static async Task<IReadOnlyList<Figure>> CompareAsync(LoadOptions options, ServerProgram etcd, string directory)
@@ -38,7 +42,7 @@ internal sealed class Space : IMeasurement
             // Neither system compresses small values, so their content makes no difference.
             foreach (int size in options.SizesOr(Sizes).Where(size => !isJson || size >= LargeBytesMin))
             {
-                Data data = new(Math.Max(1, (int)((options.Megabytes ?? 4) * 1_000_000L / size)), size, isJson);
+                Data data = new(LiveMegabytes * 1_000_000 / size, size, isJson);
                 (double Once, double Later)[] ratios = await Task.WhenAll(
                     MeasureAsync(options.RaftKv, Path.Combine(directory, "raftkv"), data), MeasureAsync(etcd, Path.Combine(directory, "etcd"), data));
                 figures.AddRange(Judge(data, ratios[0], ratios[1]));
