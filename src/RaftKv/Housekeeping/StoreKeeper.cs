@@ -87,8 +87,7 @@ internal sealed class StoreKeeper : IDisposable
         if (status.ActiveFormat.Machine < MachineFormat.Second)
             return null;
         IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
-        // An operator disarms the alarm right after a compaction, whose space is freed in the background. Puts are still rejected until then.
-        if (!_machine.Store.CompactionPending && _guard.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
+        if (_guard.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
             return Raise(AlarmKind.NoSpace);
         // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)

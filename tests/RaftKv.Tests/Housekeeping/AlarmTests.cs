@@ -86,29 +86,6 @@ public sealed class AlarmTests
         Assert.Equal([(AlarmKind.NoSpace, false)], store.Alarms.Current.Select(alarm => (alarm.Kind, alarm.EndsByItself)));
     }
 
-    [Fact]
-    public async Task An_alarm_that_is_disarmed_right_after_a_compaction_is_not_raised_again()
-    {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(
-            new KeyValueStoreOptions { Storage = new MemoryDirectory(), StoreBytesMax = 8 * BytesMax, AlarmsStay = true }, Cancel);
-        byte[] value = Incompressible.Bytes(1000);
-        Transaction puts = Transaction.Always([.. Enumerable.Range(0, 100).Select(number => Operation.Put(KeyRange.Bytes($"k{number}"), value))]);
-        long revision = 0;
-        await Assert.ThrowsAsync<RaftKvException>(async () =>
-        {
-            for (int i = 0; i < 1000; i++)
-                revision = (await store.TransactAsync(puts, Cancel)).Revision;
-        });
-        await Until.True(() => store.Alarms.Current.Count == 1, "the leader raises the alarm");
-
-        await store.CompactAsync(revision, Cancel);
-        await store.Alarms.EndAsync(AlarmKind.NoSpace, cancellationToken: Cancel);
-        await store.WaitForSweepAsync(Cancel);
-
-        await store.TransactAsync(puts, Cancel);
-        Assert.Empty(store.Alarms.Current);
-    }
-
     private static async Task Refused<T>(Func<ValueTask<T>> write)
     {
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(() => write().AsTask());
