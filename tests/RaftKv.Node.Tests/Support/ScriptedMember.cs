@@ -44,8 +44,11 @@ internal sealed class ScriptedMember : DrivenMember
     /// <summary>The nodes that it has sent membership notices to, in order.</summary>
     public List<NodeId> Asked { get; } = [];
 
-    /// <summary>The members that it has requested snapshots from, in order. Every fetch fails.</summary>
+    /// <summary>The members that it has requested snapshots from, in order.</summary>
     public List<NodeId> FetchedFrom { get; } = [];
+
+    /// <summary>Whether every fetch fails at once. Otherwise the test reports what happens to it.</summary>
+    public bool FailsFetches { get; init; } = true;
 
     /// <summary>The members whose addresses the transport was given last.</summary>
     public Configuration Peers { get; private set; } = Configuration.Empty;
@@ -118,7 +121,8 @@ internal sealed class ScriptedMember : DrivenMember
     public override void FetchSnapshot(GroupId group, SnapshotOrder order, ISnapshotSink sink)
     {
         FetchedFrom.Add(order.From);
-        sink.Abort("it is unreachable");
+        if (FailsFetches)
+            sink.Abort("it is unreachable");
     }
 
     // The disk does not respond, so nothing is fetched yet.

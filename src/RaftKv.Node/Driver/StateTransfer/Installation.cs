@@ -42,9 +42,14 @@ internal sealed class Installation(DriverContext context)
             Begin(order.AtLeast, order.Configuration, hasState: false);
             return;
         }
-        // Keep a fetch that satisfies the offer. The leader repeats its offer at each log release, so under load a restarted fetch would never end.
-        if (_isFetching && _fetching.Leader == order.From && _fetching.Through >= order.AtLeast.Index)
-            return;
+        if (_isFetching && _fetching.Leader == order.From)
+        {
+            // The leader makes a new offer at each log release. Under load, a fetch that restarted each time would neither finish nor time out.
+            if (_fetching.Through == LogIndex.Zero || _fetching.Through >= order.AtLeast.Index)
+                return;
+            // The source is too slow, and only the leader keeps the log for its own transfer.
+            _failures++;
+        }
         (_isFetching, _fetching) = (true, (order.From, LogIndex.Zero));
         if (context.Machine.Receive(++_fetch) is { } sink)
             context.Transport.FetchSnapshot(context.Options.Group, order with { From = Source(order) }, sink);
