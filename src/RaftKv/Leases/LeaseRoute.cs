@@ -21,7 +21,9 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
 
     // Requests that a non-leader has rejected. They wait for the next tick, because an immediate retry would spin until there is a leader.
     private List<LocalLeaseCall> _later = [];
-    private long _lastNumber;
+
+    // Numbers begin at random, because a response to this member's previous process may still arrive. See LeaseRouteTests.
+    private long? _lastNumber;
     private bool _followsLeader;
     private Exception? _closedBy;
 
@@ -157,8 +159,9 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
                     return;
                 List<LocalLeaseCall> calls = _unasked[..Math.Min(_unasked.Count, LeaseMessage.LeasesMax)];
                 _unasked.RemoveRange(0, calls.Count);
-                _asked.Add(++_lastNumber, new Asked(calls, node.Time.GetTimestamp()));
-                question = LeaseMessage.Question(_lastNumber, calls);
+                _lastNumber = (_lastNumber ?? node.DrawNumber() >> 1) + 1;
+                _asked.Add(_lastNumber.Value, new Asked(calls, node.Time.GetTimestamp()));
+                question = LeaseMessage.Question(_lastNumber.Value, calls);
             }
             node.SendDatagram(leader, question);
         }
