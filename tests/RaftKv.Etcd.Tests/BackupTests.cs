@@ -1,3 +1,5 @@
+using System.Net.Sockets;
+using System.Text;
 using System.Text.Json.Nodes;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Node.Tests.Support;
@@ -12,12 +14,37 @@ public sealed class BackupTests : IAsyncDisposable
     private readonly TemporaryFolder _folder = new();
     private readonly List<ServerRun> _runs = [];
 
+    private static CancellationToken Cancel => TestContext.Current.CancellationToken;
+
     private string Backups => Path.Combine(_folder.Path, "backups");
 
     private string[] Saving => [$"--backup-folder={Backups}", "--backup-interval=100ms"];
 
     [Fact]
     public Task The_backups_page_commands_print_the_documented_output() => MigrationPageTests.FollowAsync("backups.md", 8, "etcdctl", "bash");
+
+    [Fact]
+    public async Task Servers_that_stop_together_complete_a_put_in_flight_and_save_it()
+    {
+        Seat[] seats = Seats("stopping");
+        ServerRun[] runs = await Task.WhenAll(seats.Select(seat => Keep(ServerRun.Here([.. seat.Flags(seats), .. Saving])).ServesAsync()));
+        await Until.True(() => Saved() > 0, "the first backup is saved");
+        byte[] put = """{"key":"aw==","value":"dg=="}"""u8.ToArray();
+        using TcpClient client = new("127.0.0.1", seats[0].ClientPort);
+        using StreamReader response = new(client.GetStream());
+        client.Client.Send(Encoding.ASCII.GetBytes(
+            $"POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: {put.Length}\r\n\r\n"));
+        Assert.Equal(("HTTP/1.1 100 Continue", ""), (await response.ReadLineAsync(Cancel), await response.ReadLineAsync(Cancel)));
+
+        Task stopping = Task.WhenAll(runs.Select(run => run.DisposeAsync().AsTask()));
+        foreach (Seat seat in seats[1..])
+            await Until.True(async () => await Record.ExceptionAsync(() => seat.GetAsync("/livez")) is not null, "the others have drained");
+        client.Client.Send(put);
+
+        Assert.Equal("HTTP/1.1 200 OK", await response.ReadLineAsync(Cancel));
+        await stopping;
+        Assert.Equal(2, Saved());
+    }
 
     [Fact]
     public async Task A_restore_after_losing_all_disks_recovers_the_revision_before_a_deletion()

@@ -131,6 +131,8 @@ internal sealed class Server(ServerSettings settings, JsonLog log, CancellationT
         await ended.ConfigureAwait(false);
         bool hasFailed = store.Completion.IsFaulted;
         SystemdNotification.Send("STOPPING=1");
+        // Members that stop together then keep their quorum until all have drained and the last backup is saved.
+        _ = store.PrepareStopAsync(ApiHost.StopPatience);
         using (CancellationTokenSource patience = new(ApiHost.StopPatience, TimeProvider.System))
             await app.StopAsync(patience.Token).ConfigureAwait(false);
         await store.DisposeAsync().ConfigureAwait(false);
