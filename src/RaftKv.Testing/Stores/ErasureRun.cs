@@ -18,7 +18,7 @@ namespace RaftKv.Testing.Stores;
 internal sealed class ErasureRun(KeyValueWorkload workload)
 {
     // The secrets, each with the revision that deleted it.
-    private readonly List<(byte[] Marker, long Revision)> _secrets = [];
+    private readonly List<(byte[] Marker, long Revision, bool WasRetried)> _secrets = [];
     private long _revision;
     private bool _isWriting;
 
@@ -54,12 +54,17 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
     public async Task WriteSecretAsync(string client, SimulatedNode node, string marker, long padding)
     {
         (string key, string value) = ($"secret/{marker}", marker + new string('x', (int)padding));
-        if (await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null)
-            return;
-        StoreAnswer? end = await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
         // A page may store the beginning of a key apart from its rest.
+        byte[] sought = Encoding.ASCII.GetBytes(marker[4..]);
+        int proposals = 0;
+        void Count(ReadOnlyMemory<byte> command) => proposals += command.Span.IndexOf(sought) >= 0 ? 1 : 0;
+        workload.Cluster.Proposing += Count;
+        StoreAnswer? end = await workload.CallAsync(client, node, $"put {key} {value}").ConfigureAwait(false) is null
+            ? null
+            : await workload.CallAsync(client, node, $"txn {key}={value} ? get {key} ; del {key} :").ConfigureAwait(false);
+        workload.Cluster.Proposing -= Count;
         if (end is { Succeeded: true })
-            _secrets.Add((Encoding.ASCII.GetBytes(marker[4..]), end.Revision));
+            _secrets.Add((sought, end.Revision, WasRetried: proposals > 2));
     }
 
     public async Task EraseAsync(SimulatedNode node)
@@ -118,6 +123,8 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
             where path != SimulatedLogStore.Path
             let content = disk.ReadFile(path)
             from secret in _secrets
+            // The abandoned attempt of a retried write can enter the log at any later time. It never reaches the store.
+            where !secret.WasRetried || path.EndsWith(MvccStore.FileName, StringComparison.Ordinal)
             where secret.Revision <= revision && content.AsSpan().IndexOf(secret.Marker) >= 0
             select string.Create(
                 CultureInfo.InvariantCulture,

@@ -69,6 +69,9 @@ public sealed class SimulatedCluster
     /// <summary>Called when a member's state is opened, replaced, or found to be diverged, damaged or disputed.</summary>
     internal Action<SimulatedNode, StateVerdict>? StateJudged { get; set; }
 
+    /// <summary>Called with each command that a member's application proposes, including its retries.</summary>
+    internal Action<ReadOnlyMemory<byte>>? Proposing { get; set; }
+
     /// <summary>Called when a member stops with a fault.</summary>
     internal Action<SimulatedNode, RaftKvException>? Faulted { get; set; }
 

@@ -120,6 +120,7 @@ internal sealed class SimulatedRequests(
 
     private Task<T> WriteAsync<T>(ReadOnlyMemory<byte> payload, Func<ReadOnlyMemory<byte>, ValueTask<T>> write)
     {
+        cluster.Proposing?.Invoke(payload);
         // Copy the payload if the process is paused. It makes the call later, when the caller may have reused that memory.
         ReadOnlyMemory<byte> command = process.IsPaused ? payload.ToArray() : payload;
         if (Status.StopReason is not null || cluster.NowMicros >= node.OverloadedUntilMicros)
