@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Storage;
 
 namespace RaftKv.Machine;
 
@@ -58,6 +59,6 @@ internal sealed class TrackedReceiver(IMachineReceiver receiver) : IMachineRecei
     {
         _isIdle = false;
         if (_isDiscarded)
-            throw new IOException("An erasure has deleted the file of this transfer, because it made no progress.");
+            throw new StorageIoException("An erasure has deleted the file of this transfer, because it made no progress.");
     }
 }
