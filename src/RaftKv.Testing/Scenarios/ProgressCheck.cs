@@ -130,9 +130,6 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     // may still be flushing the term, and cannot respond to heartbeats. From then on only a faulty member may depose the leader.
     private void CheckLeaderIsStable()
     {
-        // The power failure that interrupts an erasure can hit a second member. A leader that depends on a faulty member may lose its quorum.
-        if (2 * _faulty.Count(member => member.Value <= scenario.Members) > scenario.Members)
-            return;
         foreach (SimulatedNode node in _cluster.Nodes.Where(node => node.IsWorking))
             _terms[node.Id] = node.Driver!.Term;
         if (_established is var (leader, term))

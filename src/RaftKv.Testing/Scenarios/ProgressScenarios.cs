@@ -54,7 +54,9 @@ internal sealed class ProgressScenarios
         }));
         AddSlowness();
         AddFault(1 + _random.Next(_members));
-        Scenario scenario = calm.With([.. calm.Steps.Concat(_steps).Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
+        // Leave out the workload's own faults, because they could hit a second member and take the quorum.
+        IEnumerable<ScenarioStep> steps = calm.Steps.Where(step => step.IsAction).Concat(_steps);
+        Scenario scenario = calm.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
         // With TightBudget, requests time out after a second, which is too short for slow disks.
         scenario.StoreFeatures &= ~StoreFeatures.TightBudget;
         scenario.DemandsProgress = true;
