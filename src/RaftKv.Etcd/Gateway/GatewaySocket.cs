@@ -21,7 +21,10 @@ internal static class GatewaySocket
         string? token = http.WebSockets.WebSocketRequestedProtocols is [TokenProtocol, var given] ? given : null;
         using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync(token is null ? null : TokenProtocol).ConfigureAwait(false);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        using SocketLines answers = new(socket);
+        // Canceling a send aborts the socket, so a client that closes gets some time for the closing handshake.
+        using CancellationTokenSource dropped = new(Timeout.InfiniteTimeSpan, TimeProvider.System);
+        using CancellationTokenRegistration ending = ended.Token.Register(() => dropped.CancelAfter(ClosingPatience));
+        using SocketLines answers = new(socket, dropped.Token);
         Pipe requests = new();
         DefaultHttpContext call = new() { RequestAborted = ended.Token, RequestServices = http.RequestServices };
         call.Features.Set(http.Features.Get<IHttpConnectionFeature>());
@@ -34,12 +37,8 @@ internal static class GatewaySocket
         Task receiving = ReceiveAsync(socket, requests.Writer, ended);
         try
         {
-            await serve(call).ConfigureAwait(false);
-            await answers.EndAsync(http.RequestAborted).ConfigureAwait(false);
-        }
-        catch (Exception e) when (IsGone(e))
-        {
-            // The client has disconnected, so the error cannot be reported.
+            await UnlessGoneAsync(() => serve(call)).ConfigureAwait(false);
+            await UnlessGoneAsync(answers.EndAsync).ConfigureAwait(false);
         }
         finally
         {
@@ -47,6 +46,18 @@ internal static class GatewaySocket
             using CancellationTokenSource patience = new(ClosingPatience, TimeProvider.System);
             using CancellationTokenRegistration closing = patience.Token.Register(ended.Cancel);
             await receiving.ConfigureAwait(false);
+        }
+    }
+
+    private static async Task UnlessGoneAsync(Func<Task> work)
+    {
+        try
+        {
+            await work().ConfigureAwait(false);
+        }
+        catch (Exception e) when (IsGone(e))
+        {
+            // The client has closed the socket or disconnected, so the error cannot be reported.
         }
     }
 

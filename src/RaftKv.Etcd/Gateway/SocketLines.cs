@@ -3,7 +3,9 @@ using System.Net.WebSockets;
 namespace RaftKv.Etcd.Gateway;
 
 /// <summary>A stream that sends each line as one WebSocket message.</summary>
-internal sealed class SocketLines(WebSocket socket) : Stream
+/// <param name="socket">The socket.</param>
+/// <param name="dropped">Cancels a send in flight, which aborts the socket. A caller's token only prevents the next send.</param>
+internal sealed class SocketLines(WebSocket socket, CancellationToken dropped) : Stream
 {
     private bool _isInLine;
 
@@ -20,11 +22,11 @@ internal sealed class SocketLines(WebSocket socket) : Stream
     public override long Position { get => throw new NotSupportedException(); set => throw new NotSupportedException(); }
 
     /// <summary>Finishes the last line and sends the close message.</summary>
-    public async Task EndAsync(CancellationToken cancellationToken)
+    public async Task EndAsync()
     {
         if (_isInLine)
-            await WriteAsync("\n"u8.ToArray(), cancellationToken).ConfigureAwait(false);
-        await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken).ConfigureAwait(false);
+            await WriteAsync("\n"u8.ToArray(), dropped).ConfigureAwait(false);
+        await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, dropped).ConfigureAwait(false);
     }
 
     public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
@@ -33,10 +35,10 @@ internal sealed class SocketLines(WebSocket socket) : Stream
         {
             while (!buffer.IsEmpty)
             {
+                cancellationToken.ThrowIfCancellationRequested();
                 int end = buffer.Span.IndexOf((byte)'\n');
                 (HasWritten, _isInLine) = (true, end < 0);
-                await socket.SendAsync(_isInLine ? buffer : buffer[..end], WebSocketMessageType.Text, !_isInLine, cancellationToken)
-                    .ConfigureAwait(false);
+                await socket.SendAsync(_isInLine ? buffer : buffer[..end], WebSocketMessageType.Text, !_isInLine, dropped).ConfigureAwait(false);
                 buffer = _isInLine ? default : buffer[(end + 1)..];
             }
         }
