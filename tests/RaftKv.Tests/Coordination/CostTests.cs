@@ -39,17 +39,23 @@ public sealed class CostTests
         for (int i = 0; i < count; i++)
         {
             process = hasManyProcesses ? new Coordinator(store, time) : process;
-            Task participant = ParticipateAsync(process, primitive, count, allArrived.Task);
+            TaskCompletionSource holds = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            Task participant = ParticipateAsync(process, primitive, count, allArrived.Task, holds);
             participants.Add(participant);
             // Spaces the arrivals out, so that the counts depend little on the threads' timing.
-            await (primitive is "counter" or "transaction" ? participant : member.PutAsync("pause", "pause", "pause"));
+            await (primitive switch
+            {
+                "counter" or "transaction" => participant,
+                "shared lock" => Task.WhenAny(holds.Task, participant),
+                _ => member.PutAsync("pause", "pause", "pause"),
+            });
         }
         allArrived.SetResult();
         await Task.WhenAll(participants);
         return ((double)store.KeysReturned / count, (double)store.Calls.Count(static call => call is "Transact" or "Grant" or "Revoke") / count);
     }
 
-    private static async Task ParticipateAsync(Coordinator process, string primitive, int count, Task allArrived)
+    private static async Task ParticipateAsync(Coordinator process, string primitive, int count, Task allArrived, TaskCompletionSource holds)
     {
         switch (primitive)
         {
@@ -78,7 +84,10 @@ public sealed class CostTests
                 break;
             default:
                 await using (await HoldAsync(process, primitive))
+                {
+                    holds.SetResult();
                     await allArrived;
+                }
                 break;
         }
     }
