@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.IO.Pipelines;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Http;
@@ -16,6 +17,7 @@ internal static class GatewaySocket
 
     private static readonly TimeSpan ClosingPatience = TimeSpan.FromSeconds(2);
 
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "CancelAfter uses the TimeProvider that its source was created with.")]
     public static async Task ServeAsync(HttpContext http, Func<HttpContext, Task> serve)
     {
         string? token = http.WebSockets.WebSocketRequestedProtocols is [TokenProtocol, var given] ? given : null;
