@@ -13,7 +13,7 @@ public sealed class MixedTransferTests
     private const int Keys = 1500;
 
     /// <summary>Starts a member through the released API only.</summary>
-    /// <returns>A function that takes <c>fill</c>, <c>describe</c> or <c>stop</c>.</returns>
+    /// <returns>A function that takes <c>fill</c>, <c>overwrite</c>, <c>describe</c> or <c>stop</c>.</returns>
     public static async Task<Func<string, Task<string>>> StartAsync(string directory, int member, IPEndPoint[] addresses)
     {
         KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions
@@ -34,7 +34,7 @@ public sealed class MixedTransferTests
                 await store.DisposeAsync();
                 return "";
             }
-            foreach (int[] some in Enumerable.Range(0, word == "fill" ? Keys : 0).Chunk(50))
+            foreach (int[] some in Enumerable.Range(word == "fill" ? 0 : 1, word == "fill" ? Keys : word == "overwrite" ? 50 : 0).Chunk(50))
                 await Task.WhenAll(some.Select(number => store.PutAsync($"key/{number}", Value(number)).AsTask()));
             RangeResult all = await store.RangeAsync(KeyRange.All);
             return string.Join('\n', all.Items.Select(pair => $"{pair.KeyText} {pair.ModRevision} {pair.ValueText}"));
@@ -62,6 +62,9 @@ public sealed class MixedTransferTests
             await members[1]("describe");
             await members[2]("stop");
             string expected = await members[0]("fill");
+            // An idle log may keep the put's bytes, in a segment that is not yet released or in a reused file.
+            for (int round = 0; round < 200 && (IsInLog(folder.Path, 0) || IsInLog(folder.Path, 1)); round++)
+                expected = await members[0]("overwrite");
             await Until.True(() => !IsInLog(folder.Path, 0) && !IsInLog(folder.Path, 1), "the senders have released the first put");
 
             members[2] = await Start(2);
