@@ -29,8 +29,11 @@ internal static class MachineFormat
     /// <summary>Enables format 5 of the store's file, which packs and compresses values.</summary>
     public const int Seventh = 7;
 
+    /// <summary>Commands that may use the space reserve while the store is full.</summary>
+    public const int Eighth = 8;
+
     /// <summary>The newest format that this build supports.</summary>
-    public const int Newest = Seventh;
+    public const int Newest = Eighth;
 
     /// <summary>Whether backups and state transfers are compressed while a format is active. Builds without format 7 cannot read them.</summary>
     public static bool CompressesCopies(int format) => format >= Seventh;
