@@ -18,6 +18,15 @@ internal static class Requires
 
     public static void SymbolicLinks() => Assert.SkipWhen(OperatingSystem.IsWindows(), "Symbolic links need a privilege on Windows.");
 
+    /// <summary>The RaftKv.Cli.dll of a release, by default of the last one (tests/Released/README.md).</summary>
+    public static string Release(string? commit = null)
+    {
+        string variable = commit is null ? "RAFTKV_LAST_RELEASE" : $"RAFTKV_RELEASE_{commit.ToUpperInvariant()}";
+        string? program = Environment.GetEnvironmentVariable(variable);
+        Assert.SkipWhen(string.IsNullOrEmpty(program), $"{variable} does not name the RaftKv.Cli.dll of that release.");
+        return program;
+    }
+
     /// <summary>127.0.0.2, which macOS has only if somebody added it.</summary>
     public static IPAddress SecondLoopbackAddress()
     {

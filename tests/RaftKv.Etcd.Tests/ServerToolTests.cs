@@ -95,8 +95,7 @@ public sealed partial class ServerToolTests
     [Fact]
     public async Task A_member_of_a_release_without_operator_access_gives_one_clear_error()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
-        Assert.SkipWhen(released is null, "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");
+        string released = Requires.Release("7cecf6b");
         string peer = $"127.0.0.1:{TestServer.FreePort()}";
         await using TestServer server = await TestServer.StartReleasedAsync(released,
             $"--listen-peer-urls=http://{peer}", $"--initial-advertise-peer-urls=http://{peer}", $"--initial-cluster=default=http://{peer}");

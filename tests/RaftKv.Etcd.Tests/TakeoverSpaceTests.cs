@@ -93,10 +93,9 @@ public sealed class TakeoverSpaceTests : IDisposable
     }
 
     [Fact, Long]
-    public async Task A_takeover_that_holds_formats_back_works_together_with_a_member_of_the_last_release()
+    public async Task A_takeover_that_holds_formats_back_works_together_with_a_member_that_cannot_read_packed_values()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string released = Requires.Release("dc9170f0");
         Seat[] seats = Prepare("new", "old");
 
         await using ServerRun today = ServerRun.Here([.. seats[0].Flags(seats), HoldsBack]);

@@ -62,8 +62,7 @@ public sealed class DeadConnectionTests
     [Fact]
     public async Task Dead_connections_to_members_of_an_earlier_release_are_detected_and_reestablished()
     {
-        string? earlier = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
-        Assert.SkipWhen(earlier is null, "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");
+        string earlier = Requires.Release("7cecf6b");
         using TestNetwork network = TestNetwork.Create();
         HostedServer[] servers = await HostedServer.StartThreeAsync(network, earlier, earlier);
         HostedServer present = servers[2];

@@ -17,8 +17,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
     [Fact]
     public async Task Both_builds_continue_one_backup_chain_and_can_restore_it()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string released = Requires.Release();
         await StartAsync(released, ServerProcess.RaftKv);
         await using RaftKvClient client =
             new(new RaftKvClientOptions { EndPoints = string.Join(',', _servers.Select(server => server.Url)), RequestTimeout = Until.Patience });
@@ -53,8 +52,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
     public async Task An_upgraded_member_warns_about_unencrypted_backups_and_encrypts_them_once_it_leads()
     {
         const string Key = "the key of the backups in these tests";
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string released = Requires.Release("dc9170f0");
         string keyFile = Path.Combine(_folder.Path, "key");
         await File.WriteAllTextAsync(keyFile, Key);
         (_key, _newFlags) = (Key, [$"--backup-encryption-key-file={keyFile}"]);

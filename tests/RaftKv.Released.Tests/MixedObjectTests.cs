@@ -69,12 +69,9 @@ public sealed class MixedObjectTests
         }
     }
 
-    internal static LibraryContext LastRelease()
-    {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
-        return new LibraryContext(Path.GetDirectoryName(released)!);
-    }
+    internal static LibraryContext LastRelease() => Release(commit: null);
+
+    internal static LibraryContext Release(string? commit) => new(Path.GetDirectoryName(Requires.Release(commit))!);
 
     private static Task<Func<string, Task<string>>> StartIn(LibraryContext libraries, string directory, int member, IPEndPoint[] addresses) =>
         libraries.Call<Task<Func<string, Task<string>>>>(typeof(ShopReplica), nameof(ShopReplica.StartAsync), directory, member, addresses, 1);

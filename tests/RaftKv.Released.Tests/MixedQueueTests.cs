@@ -6,15 +6,17 @@ using static RaftKv.Released.Tests.QueueReplica;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>A member with the last release's libraries and a member with today's share a queue.</summary>
+/// <summary>A member with a release's libraries and a member with today's share a queue.</summary>
 public sealed class MixedQueueTests
 {
     private static readonly TakeOptions Twice = new() { WaitTimeout = TimeSpan.Zero, AttemptsMax = 2 };
 
-    [Fact]
-    public async Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters()
+    [Theory]
+    [InlineData("dc9170f0", false)]
+    [InlineData(null, true)]
+    public async Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters(string? commit, bool recordsAges)
     {
-        LibraryContext libraries = MixedObjectTests.LastRelease();
+        LibraryContext libraries = MixedObjectTests.Release(commit);
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(2)];
         Task<Func<string, Task<string?>>> starting =
@@ -26,7 +28,7 @@ public sealed class MixedQueueTests
             await old("old");
             await store.Queues.EnqueueAsync(Name, "delayed"u8.ToArray(), TimeSpan.FromHours(1));
             await store.Queues.EnqueueAsync(Name, "new"u8.ToArray());
-            Assert.Null((await store.Queues.GetStatusAsync(Name)).OldestAge);
+            Assert.Equal(recordsAges, (await store.Queues.GetStatusAsync(Name)).OldestAge is not null);
 
             // Each holds the item that the other has enqueued.
             QueueItem item = (await store.Queues.TakeAsync(Name, Twice))!;

@@ -17,7 +17,7 @@ public sealed class ReleasedApplicationTests
     public async Task Leases_locks_cache_entries_settings_and_cookies_survive_the_upgrade(string release)
     {
         using ReleasedFiles files = new(release, "application");
-        using IHost host = await Application.StartAsync(files.PathOf("application"), new ReleaseDay());
+        using IHost host = await Application.StartAsync(files.PathOf("application"), new ShiftedClock(files.WrittenAt));
         KeyValueStore store = host.Services.GetRequiredService<KeyValueStore>();
 
         Assert.Equal(files.Seen("application"), await Contents.DescribeWithLeasesAsync(store));
@@ -45,13 +45,5 @@ public sealed class ReleasedApplicationTests
         await store.Leases.RevokeAsync(holder.Lease);
         await using LockHandle next = await store.Locks.AcquireAsync("invoices");
         Assert.True(next.FencingToken > holder.CreateRevision);
-    }
-
-    /// <summary>A wall clock that starts when the files were written. Their sliding cache entry expires a day later.</summary>
-    private sealed class ReleaseDay : TimeProvider
-    {
-        private readonly TimeSpan _since = System.GetUtcNow() - new DateTimeOffset(2026, 12, 27, 20, 0, 0, TimeSpan.Zero);
-
-        public override DateTimeOffset GetUtcNow() => System.GetUtcNow() - _since;
     }
 }

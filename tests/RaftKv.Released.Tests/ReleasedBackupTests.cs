@@ -1,4 +1,3 @@
-using System.Globalization;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Objects;
 
@@ -30,31 +29,23 @@ public sealed class ReleasedBackupTests
         }
 
         Assert.Empty(BackupReport.Examine(new RestoreOptions { Folder = files.PathOf("backups") }).Defects);
-        await using (KeyValueStore newest = await RestoreAsync(files, revision: 0))
+        await using (KeyValueStore newest = await files.RestoreAsync("backups", revision: 0))
             Assert.Equal(expected, await Contents.DescribeWithLeasesAsync(newest));
         await RestoresEverySavedRevisionAsync(files);
     }
 
     private static async Task RestoresEverySavedRevisionAsync(ReleasedFiles files)
     {
-        long[] revisions = [.. Directory.EnumerateFiles(files.PathOf(""), "backups.*.bank.txt")
-            .Select(path => long.Parse(Path.GetFileName(path).Split('.')[1], CultureInfo.InvariantCulture))];
+        long[] revisions = files.SavedRevisions("backups");
         Assert.NotEmpty(revisions);
         foreach (long revision in revisions)
         {
-            await using KeyValueStore store = await RestoreAsync(files, revision);
+            await using KeyValueStore store = await files.RestoreAsync("backups", revision);
             Assert.Equal(files.Seen($"backups.{revision}"), await Contents.DescribeWithLeasesAsync(store));
             using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>("bank");
             Assert.Equal(files.Seen($"backups.{revision}.bank"), await bank.QueryAsync(Bank.Describe));
             long reserve = await bank.QueryAsync(state => state.Accounts["reserve"]);
             Assert.Equal(reserve - 1, await bank.ExecuteAsync(new Transfer("reserve", "ada", 1)));
         }
-    }
-
-    private static Task<KeyValueStore> RestoreAsync(ReleasedFiles files, long revision)
-    {
-        KeyValueStoreOptions options = Layout.Alone(files.PathOf($"restored-{revision}"), "restored");
-        RestorePoint.Find(new RestoreOptions { Folder = files.PathOf("backups"), Revision = revision }).Restore(options);
-        return KeyValueStore.OpenAsync(options);
     }
 }

@@ -106,7 +106,7 @@ public sealed class ReleasedDataTests
             KeyValueStateMachine? machine = null;
             RaftNode node = await host.StartGroupAsync(
                 group, [host.NodeId], directory => machine = new KeyValueStateMachine(directory, new MvccOptions()));
-            await using KeyValueStore store = KeyValueStore.Over(node, machine!, new KeyValueStoreOptions());
+            await using KeyValueStore store = KeyValueStore.Over(node, machine!, new KeyValueStoreOptions { RequestTimeout = Layout.RequestTimeout });
             Assert.Equal(files.Seen($"host.{group.Value}"), await Contents.DescribeAsync(store));
             await WritesAsync(store);
         }

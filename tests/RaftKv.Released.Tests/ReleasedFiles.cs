@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.IO.Compression;
 
 namespace RaftKv.Released.Tests;
@@ -16,7 +17,7 @@ internal sealed class ReleasedFiles : IDisposable
         foreach (ZipArchiveEntry entry in archive.Entries)
         {
             string name = entry.FullName.Split('/', '.')[0];
-            if (!names.Contains(name))
+            if (!names.Contains(name) && name != "written")
                 continue;
             string path = PathOf(entry.FullName);
             Directory.CreateDirectory(Path.GetDirectoryName(path)!);
@@ -24,6 +25,10 @@ internal sealed class ReleasedFiles : IDisposable
                 Copy(entry, path);
         }
     }
+
+    /// <summary>When the files were written. Their keys expire by date, so a test that reads such keys sets its clock to this time.</summary>
+    public DateTimeOffset WrittenAt =>
+        DateTimeOffset.Parse(File.Exists(PathOf("written.txt")) ? Seen("written") : "2026-12-27T20:00:00Z", CultureInfo.InvariantCulture);
 
     /// <summary>The commits that stand for releases.</summary>
     public static TheoryData<string> Releases() => [.. Commits()];
@@ -37,6 +42,9 @@ internal sealed class ReleasedFiles : IDisposable
     /// <summary>The releases that had failure records, migrations, expiring keys and the Orleans providers.</summary>
     public static TheoryData<string> ReleasesWithShops() => [.. Commits().Where(commit => commit is not ("6e1a41e" or "7cecf6b" or "4ad1ca47"))];
 
+    /// <summary>The releases that had packed values, encrypted backups, erasure, jobs and queues with retries.</summary>
+    public static TheoryData<string> ReleasesWithJobs() => [.. Commits().Except(["6e1a41e", "7cecf6b", "4ad1ca47", "dc9170f0"])];
+
     /// <summary>Opens one of a release's archives.</summary>
     public static ZipArchive Open(string release, string archive) => ZipFile.OpenRead(Path.Combine(Folder, release, archive));
 
@@ -44,6 +52,18 @@ internal sealed class ReleasedFiles : IDisposable
 
     /// <summary>What the release itself saw in one of its stores.</summary>
     public string Seen(string store) => File.ReadAllText(PathOf(store + ".txt"));
+
+    /// <summary>The revisions of a backup chain that the release has described.</summary>
+    public long[] SavedRevisions(string chain) =>
+        [.. _directory.EnumerateFiles($"{chain}.*.txt").Select(file => long.Parse(file.Name.Split('.')[1], CultureInfo.InvariantCulture)).Distinct()];
+
+    /// <summary>Restores a revision of a backup chain, or with 0 its newest state, and opens the result.</summary>
+    public Task<KeyValueStore> RestoreAsync(string chain, long revision, string? key = null)
+    {
+        KeyValueStoreOptions options = Layout.Alone(PathOf($"restored-{revision}"), "restored");
+        RestorePoint.Find(new RestoreOptions { Folder = PathOf(chain), Revision = revision, EncryptionKey = key }).Restore(options);
+        return KeyValueStore.OpenAsync(options);
+    }
 
     public void Dispose() => _directory.Delete(recursive: true);
 

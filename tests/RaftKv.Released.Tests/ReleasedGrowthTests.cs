@@ -17,9 +17,9 @@ public sealed class ReleasedGrowthTests
     {
         using ReleasedFiles files = new(release, "application");
         string peers = string.Join(',', FreePorts.Pick(3));
-        using IHost second = await StartAsync(files.PathOf("second"), peers);
-        using IHost third = await StartAsync(files.PathOf("third"), peers);
-        using IHost first = await StartAsync(files.PathOf("application"), peers);
+        using IHost second = await StartAsync(files, "second", peers);
+        using IHost third = await StartAsync(files, "third", peers);
+        using IHost first = await StartAsync(files, "application", peers);
         KeyValueStore[] stores = [.. new[] { second, third }.Select(static host => host.Services.GetRequiredService<KeyValueStore>())];
 
         await Until.True(
@@ -32,11 +32,12 @@ public sealed class ReleasedGrowthTests
         await Task.WhenAll(second.StopAsync(), third.StopAsync());
     }
 
-    private static async Task<IHost> StartAsync(string contentRoot, string peers)
+    private static async Task<IHost> StartAsync(ReleasedFiles files, string name, string peers)
     {
-        Directory.CreateDirectory(contentRoot);
+        string contentRoot = Directory.CreateDirectory(files.PathOf(name)).FullName;
         HostApplicationBuilder builder = new(new HostApplicationBuilderSettings { ContentRootPath = contentRoot, DisableDefaults = true });
         builder.Configuration.AddInMemoryCollection([new("RaftKv:Peers", peers), new("RaftKv:RequestTimeout", "00:01:00")]);
+        builder.Services.AddSingleton<TimeProvider>(new ShiftedClock(files.WrittenAt));
         builder.AddRaftKv();
         IHost host = builder.Build();
         await host.StartAsync();

@@ -27,8 +27,7 @@ public sealed class ReleasedLogDirectoryTests
     [Fact]
     public async Task Data_that_7cecf6b_wrote_with_the_WAL_flag_is_served_and_7cecf6b_rejects_a_moved_log()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_RELEASE_7CECF6B");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_RELEASE_7CECF6B does not name the RaftKv.Cli.dll of that release.");
+        string released = Requires.Release("7cecf6b");
         using ReleasedFiles files = new("7cecf6b", "server");
         (string data, string wal) = (files.PathOf("new"), files.PathOf("wal"));
         string[] programs = [released, ServerProcess.RaftKv, ServerProcess.RaftKv];

@@ -28,9 +28,8 @@ public sealed class ReleasedShopTests
     public async Task Expiring_keys_keep_their_leases_and_expire(string release)
     {
         using ReleasedFiles files = new(release, "shop");
-        ManualTime time = new();
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(
-            new KeyValueStoreOptions { DataDirectory = files.PathOf("shop"), ClusterId = Layout.ClusterId, TimeProvider = time });
+        ManualTime time = new() { Epoch = files.WrittenAt };
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(Layout.Alone(files.PathOf("shop"), time: time));
         Assert.Equal(files.Seen("shop"), await Contents.DescribeWithLeasesAsync(store));
 
         await Until.True(

@@ -18,8 +18,7 @@ public sealed class ReleasedSurvivorTests : IAsyncDisposable
     [InlineData(true)]
     public async Task Empty_members_beside_a_survivor_advise_recovery_instead_of_bootstrapping(bool isReleased)
     {
-        string? former = isReleased ? Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE") : ServerProcess.RaftKv;
-        Assert.SkipWhen(string.IsNullOrEmpty(former), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string former = isReleased ? Requires.Release() : ServerProcess.RaftKv;
         ServerProcess[] first = [.. Enumerable.Range(0, 3).Select(member => Begin(member, former))];
         await using RaftKvClient client = first[0].Connect();
         await Until.True(() => first.All(server => server.Log.Contains("ready to serve", StringComparison.Ordinal)), "all serve");

@@ -26,8 +26,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     [Fact]
     public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical()
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string released = Requires.Release();
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.Patience });
         await using LockHandle held = await client.Locks.AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromMinutes(5) });
@@ -65,17 +64,18 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
         await AllHoldTheSameAsync(last);
     }
 
-    [Fact, Long]
-    public async Task Leases_and_expiring_keys_keep_their_remaining_time_and_then_expire()
+    [Theory, Long]
+    [InlineData("dc9170f0")]
+    [InlineData(null)]
+    public async Task Leases_and_expiring_keys_keep_their_remaining_time_and_then_expire(string? commit)
     {
-        string? released = Environment.GetEnvironmentVariable("RAFTKV_LAST_RELEASE");
-        Assert.SkipWhen(string.IsNullOrEmpty(released), "RAFTKV_LAST_RELEASE does not name the RaftKv.Cli.dll of the last release.");
+        string released = Requires.Release(commit);
         await Task.WhenAll(Enumerable.Range(0, 3).Select(member => StartAsync(member, released)));
         await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = string.Join(',', _clientUrls), RequestTimeout = Until.Patience });
         (TimeSpan brief, TimeSpan month) = (TimeSpan.FromSeconds(10), TimeSpan.FromDays(30));
         Stopwatch watch = Stopwatch.StartNew();
         long lasting = (await client.Leases.GrantAsync(month)).Id;
-        // The last release's own client attaches an expiring key to an ordinary lease.
+        // The client of release dc9170f0 attaches an expiring key to an ordinary lease.
         await client.PutAsync("leased", "", new PutOptions { Lease = (await client.Leases.GrantAsync(brief)).Id });
         await client.PutAsync("expiring", "", new PutOptions { TimeToLive = brief });
 

@@ -10,3 +10,4 @@ await CoordinationUse.RunAsync(Path.Combine(directory, "coordination"));
 await HostingUse.RunAsync(Path.Combine(directory, "hosting"));
 await ObjectUse.RunAsync(Path.Combine(directory, "objects"));
 await ShopUse.RunAsync(Path.Combine(directory, "shop"));
+await BillingUse.RunAsync(Path.Combine(directory, "billing"));

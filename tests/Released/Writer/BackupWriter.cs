@@ -45,13 +45,14 @@ internal static class BackupWriter
             return revision;
         }
 
-        async Task SaveAsync()
-        {
-            long revision = await DescribeAsync();
-            using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(1));
-            using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
-            while (store.BackupStatus?.Revision != revision)
-                await timer.WaitForNextTickAsync(deadline.Token);
-        }
+        async Task SaveAsync() => await WaitUntilSavedAsync(store, await DescribeAsync());
+    }
+
+    public static async Task WaitUntilSavedAsync(KeyValueStore store, long revision)
+    {
+        using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(1));
+        using PeriodicTimer timer = new(TimeSpan.FromMilliseconds(20));
+        while (store.BackupStatus?.Revision != revision)
+            await timer.WaitForNextTickAsync(deadline.Token);
     }
 }

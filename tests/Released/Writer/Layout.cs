@@ -15,26 +15,46 @@ internal static class Layout
 
     public static readonly string[] Objects = ["with-snapshot", "commands-only"];
 
-    /// <summary>Below the ports that systems hand out by themselves.</summary>
+    public static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(1);
+
+    /// <summary>Below the ephemeral ports, and above those of <c>FreePorts</c>.</summary>
     public static IPEndPoint Address(NodeId member) => new(IPAddress.Loopback, 23810 + (int)member.Value);
 
-    public static KeyValueStoreOptions Alone(string directory, string clusterId = ClusterId) =>
-        new() { DataDirectory = directory, ClusterId = clusterId, CheckpointBytes = 64 * 1024 };
+    public static KeyValueStoreOptions Alone(string directory, string clusterId = ClusterId, TimeProvider? time = null) => new()
+    {
+        DataDirectory = directory,
+        ClusterId = clusterId,
+        CheckpointBytes = 64 * 1024,
+        RequestTimeout = RequestTimeout,
+        TimeProvider = time ?? TimeProvider.System,
+    };
 
-    public static KeyValueStoreOptions OnSqlite(string directory) =>
-        new() { DataDirectory = directory, ClusterId = ClusterId, CheckpointBytes = 64 * 1024, OpenLog = folder => new SqliteLogStore(folder) };
+    public static KeyValueStoreOptions OnSqlite(string directory) => new()
+    {
+        DataDirectory = directory,
+        ClusterId = ClusterId,
+        CheckpointBytes = 64 * 1024,
+        RequestTimeout = RequestTimeout,
+        OpenLog = folder => new SqliteLogStore(folder),
+    };
 
     /// <summary>The store backed-up below <paramref name="root"/>, which saves to the folder backups beside it.</summary>
     public static KeyValueStoreOptions BackedUp(string root) => new()
     {
         DataDirectory = Path.Combine(root, "backed-up"),
         ClusterId = ClusterId,
-        Backup = new BackupOptions
-        {
-            Folder = Path.Combine(root, "backups"),
-            Interval = TimeSpan.FromSeconds(1),
-            FullInterval = TimeSpan.FromDays(365),
-        },
+        Backup = Backups(Path.Combine(root, "backups")),
+        RequestTimeout = RequestTimeout,
+    };
+
+    /// <summary>The store packed below <paramref name="root"/>, which saves to the folder encrypted beside it.</summary>
+    public static KeyValueStoreOptions Packed(string root) => new()
+    {
+        DataDirectory = Path.Combine(root, "packed"),
+        ClusterId = ClusterId,
+        Backup = Backups(Path.Combine(root, "encrypted")),
+        BackupEncryptionKey = Billing.BackupKey,
+        RequestTimeout = RequestTimeout,
     };
 
     /// <summary>One of three replicas that find each other through <c>Peers</c>.</summary>
@@ -45,7 +65,7 @@ internal static class Layout
         Peers = string.Join(',', Members.Select(Address)),
         Listen = Address(replica),
         SharedSecret = "the secret of the released cluster",
-        RequestTimeout = TimeSpan.FromMinutes(1),
+        RequestTimeout = RequestTimeout,
     };
 
     /// <summary>Members 1 and 2 found the cluster; 3 joins it.</summary>
@@ -58,6 +78,9 @@ internal static class Layout
         Members = member == Members[2] ? new Dictionary<NodeId, EndPoint>() : Members[..2].ToDictionary(one => one, one => (EndPoint)Address(one)),
         JoinThrough = member == Members[2] ? Address(Members[0]) : null,
         CheckpointBytes = 64 * 1024,
-        RequestTimeout = TimeSpan.FromSeconds(30),
+        RequestTimeout = RequestTimeout,
     };
+
+    private static BackupOptions Backups(string folder) =>
+        new() { Folder = folder, Interval = TimeSpan.FromSeconds(1), FullInterval = TimeSpan.FromDays(365) };
 }

@@ -14,7 +14,9 @@ await ServerWriter.WriteAsync(target);
 await ApplicationWriter.WriteAsync(target);
 await ObjectWriter.WriteAsync(target);
 await BackupWriter.WriteAsync(target);
+await File.WriteAllTextAsync(Path.Combine(target, "written.txt"), $"{TimeProvider.System.GetUtcNow():O}");
 await ShopWriter.WriteAsync(target);
+await BillingWriter.WriteAsync(target);
 
 // These replicas use the ports of the cluster below, so they stop first.
 KeyValueStore[] replicas =
