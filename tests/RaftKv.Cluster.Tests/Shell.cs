@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
-using System.Net;
-using System.Net.Sockets;
+using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Cluster.Tests;
 
@@ -9,9 +8,6 @@ namespace RaftKv.Cluster.Tests;
 internal sealed class Shell : IAsyncDisposable
 {
     private const string EndMark = "--- end of command, exit code ";
-
-    // Ports that a page uses: 7001 to 7009, for example.
-    private const int PortsOfOneKind = 9;
 
     private static readonly TimeSpan StepDeadline = TimeSpan.FromMinutes(6);
 
@@ -43,21 +39,8 @@ internal sealed class Shell : IAsyncDisposable
         return new Shell(Process.Start(start)!, folder);
     }
 
-    /// <summary>
-    /// The digits before the last of ports of which nobody uses any; the first members start long before the last. They lie below those that
-    /// other tests take meanwhile (FreePorts).
-    /// </summary>
-    public static (string One, string Other) FreeTens()
-    {
-        const int First = 200;
-        const int Count = 800;
-        int start = (int)((ulong)(TimeProvider.System.GetTimestamp() ^ Environment.ProcessId * 7919L) % Count);
-        int[] free = [.. Enumerable.Range(0, Count)
-            .Select(i => First + ((start + i) % Count))
-            .Where(tens => Enumerable.Range(1, PortsOfOneKind).All(last => IsFree(tens * 10 + last)))
-            .Take(2)];
-        return free is [var one, var other] ? ($"{one}", $"{other}") : throw new IOException("No free ports were found.");
-    }
+    /// <summary>Reserves two blocks of ten ports, and returns their numbers without the last digit.</summary>
+    public static (string One, string Other) FreeTens() => ($"{FreePorts.ReserveBlock() / 10}", $"{FreePorts.ReserveBlock() / 10}");
 
     /// <summary>Types the commands of a page, each of which has to succeed and print what the page says.</summary>
     /// <param name="steps">The commands.</param>
@@ -114,19 +97,5 @@ internal sealed class Shell : IAsyncDisposable
     {
         await EndAsync();
         _process.Dispose();
-    }
-
-    private static bool IsFree(int port)
-    {
-        using Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        try
-        {
-            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
-            return true;
-        }
-        catch (SocketException)
-        {
-            return false;
-        }
     }
 }

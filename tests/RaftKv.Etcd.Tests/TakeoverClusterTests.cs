@@ -1,7 +1,6 @@
-using System.Net;
-using System.Net.NetworkInformation;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
+using RaftKv.Released.Tests;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -20,8 +19,7 @@ public sealed class TakeoverClusterTests
     public async Task All_members_of_a_taken_over_cluster_start_with_every_acknowledged_write(string name)
     {
         // The directories say where the members reach each other.
-        IPEndPoint[] used = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners();
-        Assert.SkipWhen(used.Any(place => Members.Any(member => member.Port == place.Port)), "A port that the sample names is in use.");
+        using IDisposable reservation = await FixedPorts.ReserveAsync(Members[0].Port);
         using ReservedPorts ports = new();
         foreach ((string _, int port) in Members)
             await ports.AddAsync(port);

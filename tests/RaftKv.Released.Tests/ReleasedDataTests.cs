@@ -20,7 +20,7 @@ public sealed class ReleasedDataTests
     [MemberData(nameof(ReleasedFiles.Releases), MemberType = typeof(ReleasedFiles))]
     public async Task A_cluster_with_past_membership_changes_opens_with_all_its_data(string release)
     {
-        using IDisposable ports = await ReleasedPorts.TakeAsync();
+        using IDisposable ports = await FixedPorts.ReserveAsync(Layout.Address(Layout.Members[0]).Port);
         using ReleasedFiles files = new(release, "cluster");
         KeyValueStore[] members = await Task.WhenAll(Layout.Members.Select(member =>
             KeyValueStore.OpenAsync(Layout.Member(files.PathOf("cluster"), member))));
@@ -48,7 +48,7 @@ public sealed class ReleasedDataTests
     public async Task A_Peers_cluster_opens_with_all_its_data_and_the_same_members(string release)
     {
         Requires.Tls();
-        using IDisposable ports = await ReleasedPorts.TakeAsync();
+        using IDisposable ports = await FixedPorts.ReserveAsync(Layout.Address(Layout.Members[0]).Port);
         using ReleasedFiles files = new(release, "peers");
         KeyValueStore[] replicas = await Task.WhenAll(Layout.Members.Select(replica =>
             KeyValueStore.OpenAsync(Layout.Replica(files.PathOf("peers"), replica))));

@@ -1,8 +1,7 @@
 using System.Diagnostics;
-using System.Net;
-using System.Net.Sockets;
 using RaftKv.Cli;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Samples.Cluster.Processes;
 
 namespace RaftKv.Etcd.Tests.Support;
 
@@ -12,12 +11,7 @@ namespace RaftKv.Etcd.Tests.Support;
 /// </summary>
 internal sealed class TestServer : IAsyncDisposable
 {
-    private const int PortsStart = 11_000;
-    private const int PortsCount = 20_000;
-
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
-
-    private static int _ports = Random.Shared.Next(PortsCount);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftkv-etcd-");
     private readonly CancellationTokenSource _stop = new();
@@ -122,24 +116,7 @@ internal sealed class TestServer : IAsyncDisposable
         return (exitCode, log.ToString());
     }
 
-    /// <summary>A port that nobody uses: none of those that the system gives to outgoing connections, and each only once.</summary>
-    public static int FreePort()
-    {
-        while (true)
-        {
-            int port = PortsStart + (Interlocked.Increment(ref _ports) % PortsCount);
-            using Socket socket = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-            try
-            {
-                socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
-                return port;
-            }
-            catch (SocketException e) when (e.SocketErrorCode == SocketError.AddressAlreadyInUse)
-            {
-                // The next one.
-            }
-        }
-    }
+    public static int FreePort() => FreePorts.Next();
 
     /// <summary>Kills it; only one that is a process.</summary>
     public async Task KillAsync()
