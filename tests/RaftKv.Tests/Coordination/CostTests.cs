@@ -1,68 +1,84 @@
 using RaftKv.Coordination;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
 
-/// <summary>The cost of one participant does not depend on the number of participants.</summary>
+/// <summary>The cost of one participant does not depend on the number of participants, even if they all arrive at once.</summary>
 public sealed class CostTests
 {
-    private const int Few = 20;
-
-    // Concurrent arrivals read a page or two more. Reading the whole queue would cost 100 keys on average.
-    private const int KeysSlack = 40;
-
     private static readonly LockOptions Shared = new() { Shared = true, TimeToLive = LockTests.TenMinutes.TimeToLive };
 
-    public static MatrixTheoryData<string, bool> Cases =>
-        new(["lock", "shared lock", "semaphore", "election", "barrier", "queue", "service", "counter", "transaction"], [false, true]);
+    // The keys that a participant reads, and its transactions and lease requests. Listing the queue would cost at least 100 keys on average.
+    private static readonly Dictionary<string, (int Keys, int Requests)> Bounds = new()
+    {
+        ["lock"] = (3, 3),
+        ["shared lock"] = (2, 5),
+        ["shared lock behind a writer"] = (3, 5),
+        ["semaphore"] = (7, 4),
+        ["election"] = (4, 3),
+        ["barrier"] = (3, 5),
+        ["reused barrier"] = (7, 10),
+        ["barrier for two groups"] = (3, 5),
+        ["barrier for pairs"] = (3, 5),
+        // A consumer reads a page of items.
+        ["queue"] = (23, 6),
+        ["service"] = (1, 4),
+        ["counter"] = (0, 1),
+        ["transaction"] = (1, 1),
+    };
+
+    public static MatrixTheoryData<string, bool> Cases => new(Bounds.Keys, [false, true]);
 
     [Theory, MemberData(nameof(Cases))]
-    public async Task Reads_and_writes_per_participant_stay_constant_with_ten_times_the_participants(string primitive, bool hasManyProcesses)
+    public void Reads_and_writes_per_participant_stay_constant_with_ten_times_the_participants(string primitive, bool hasManyProcesses)
     {
-        (double Keys, double Writes) few = await MeasureAsync(primitive, Few, hasManyProcesses);
-        (double Keys, double Writes) many = await MeasureAsync(primitive, 10 * Few, hasManyProcesses);
+        foreach (int count in (int[])[20, 200])
+        {
+            (double keys, double requests) = Measure(primitive, count, hasManyProcesses);
 
-        string each = $"Keys read and writes per participant: {few} with {Few} participants, {many} with {10 * Few}.";
-        TestContext.Current.TestOutputHelper?.WriteLine(each);
-        Assert.True(many.Keys <= few.Keys + KeysSlack && many.Writes <= few.Writes + 1.5, each);
+            Assert.True(
+                Math.Round(keys) <= Bounds[primitive].Keys && Math.Round(requests) <= Bounds[primitive].Requests,
+                $"Each of {count} participants read {keys} keys and sent {requests} requests. The bounds are {Bounds[primitive]}.");
+        }
     }
 
-    private static async Task<(double Keys, double Writes)> MeasureAsync(string primitive, int count, bool hasManyProcesses)
+    private static (double Keys, double Requests) Measure(string primitive, int count, bool hasManyProcesses)
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
-        ManualTime time = new();
-        Coordinator process = new(store, time);
-        TaskCompletionSource allArrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        StoreWorld world = new(seed: 1, members: 1);
+        KeyValueStore member = world.Store(world.Cluster.Nodes[0]);
+        InterposedMember store = new(member);
+        Coordinator process = new(store, member.Time);
+        TaskCompletionSource allArrived = new();
         List<Task> participants = [];
+        if (primitive == "shared lock behind a writer")
+        {
+            participants.Add(ParticipateAsync(Coordinator.Of(member), "lock", count, allArrived.Task));
+            world.Cluster.Run(1_000_000);
+        }
         for (int i = 0; i < count; i++)
         {
-            process = hasManyProcesses ? new Coordinator(store, time) : process;
-            TaskCompletionSource holds = new(TaskCreationOptions.RunContinuationsAsynchronously);
-            Task participant = ParticipateAsync(process, primitive, count, allArrived.Task, holds);
-            participants.Add(participant);
-            // Spaces the arrivals out, so that the counts depend little on the threads' timing.
-            await (primitive switch
-            {
-                "counter" or "transaction" => participant,
-                "shared lock" => Task.WhenAny(holds.Task, participant),
-                _ => member.PutAsync("pause", "pause", "pause"),
-            });
+            process = hasManyProcesses ? new Coordinator(store, member.Time) : process;
+            participants.Add(ParticipateAsync(process, primitive, count, allArrived.Task));
+            // Optimistic writers of one key retry after each conflict, so only their uncontended cost is constant.
+            if (primitive is "counter" or "transaction")
+                world.Cluster.RunUntil(() => participants[^1].IsCompleted);
         }
+        world.Cluster.Run(2_000_000);
         allArrived.SetResult();
-        await Task.WhenAll(participants);
+        Task all = Task.WhenAll(participants);
+        world.Cluster.RunUntil(() => all.IsCompleted);
+        all.GetAwaiter().GetResult();
         return ((double)store.KeysReturned / count, (double)store.Calls.Count(static call => call is "Transact" or "Grant" or "Revoke") / count);
     }
 
-    private static async Task ParticipateAsync(Coordinator process, string primitive, int count, Task allArrived, TaskCompletionSource holds)
+    private static async Task ParticipateAsync(Coordinator process, string primitive, int count, Task allArrived)
     {
         switch (primitive)
         {
             case "election":
                 await foreach (Leadership _ in process.Elections.LeadAsync("name", default, LockTests.TenMinutes))
                 {
-                    await allArrived;
+                    await allArrived.InPlace();
                     Assert.NotNull(await process.Elections.GetLeaderAsync("name"));
                     break;
                 }
@@ -70,9 +86,19 @@ public sealed class CostTests
             case "barrier":
                 await process.Barriers.SignalAndWaitAsync("name", count, LockTests.TenMinutes);
                 break;
+            case "reused barrier":
+                await process.Barriers.SignalAndWaitAsync("name", count, LockTests.TenMinutes);
+                await process.Barriers.SignalAndWaitAsync("name", count, LockTests.TenMinutes);
+                break;
+            case "barrier for two groups":
+                await process.Barriers.SignalAndWaitAsync("name", count / 2, LockTests.TenMinutes);
+                break;
+            case "barrier for pairs":
+                await process.Barriers.SignalAndWaitAsync("name", 2, LockTests.TenMinutes);
+                break;
             case "queue":
                 Task<QueueItem?> taken = process.Queues.TakeAsync("name", LockTests.TenMinutes).AsTask();
-                await allArrived;
+                await allArrived.InPlace();
                 await process.Queues.EnqueueAsync("name", "item"u8.ToArray());
                 await (await taken)!.CompleteAsync();
                 break;
@@ -84,10 +110,7 @@ public sealed class CostTests
                 break;
             default:
                 await using (await HoldAsync(process, primitive))
-                {
-                    holds.SetResult();
-                    await allArrived;
-                }
+                    await allArrived.InPlace();
                 break;
         }
     }
@@ -101,7 +124,7 @@ public sealed class CostTests
     private static async Task<IAsyncDisposable> HoldAsync(Coordinator process, string primitive) => primitive switch
     {
         "lock" => await process.Locks.AcquireAsync("name", LockTests.TenMinutes),
-        "shared lock" => await process.Locks.AcquireAsync("name", Shared),
+        "shared lock" or "shared lock behind a writer" => await process.Locks.AcquireAsync("name", Shared),
         "semaphore" => await process.Semaphores.AcquireAsync("name", 3, LockTests.TenMinutes),
         _ => await process.Services.RegisterAsync("name", default, LockTests.TenMinutes),
     };

@@ -6,7 +6,7 @@ using RaftKv.Watch;
 namespace RaftKv.Tests.Coordination;
 
 /// <summary>A store behind which another one does the work: shows what is asked of it, and lets a test hold calls up or have them fail.</summary>
-internal sealed class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
+internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
 {
     private long _keysReturned;
 

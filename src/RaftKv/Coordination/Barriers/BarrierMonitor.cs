@@ -3,6 +3,10 @@ using RaftKv.Transactions;
 namespace RaftKv.Coordination;
 
 /// <summary>Reads and opens a barrier for all participants of this process, with one request in flight and one watch.</summary>
+/// <remarks>
+/// Opening the barrier needs a list of all participants. If every process that sees enough arrivals read it, the cost would be quadratic. A process
+/// therefore leaves the opening to the participant that arrived last.
+/// </remarks>
 /// <param name="store">The store.</param>
 /// <param name="name">The barrier's name.</param>
 /// <param name="line">The participants' keys.</param>
@@ -12,17 +16,20 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
 {
     private readonly Lock _lock = new();
     private TaskCompletionSource<State>? _next;
+    private long _nextArrival;
     private bool _isChecking;
     private Lazy<Task>? _changed;
 
     /// <summary>Returns the result of a check that begins after this call.</summary>
-    public Task<State> CheckAsync()
+    /// <param name="arrival">The create revision of the caller's key, or <see cref="long.MaxValue"/> to act as the last participant.</param>
+    public Task<State> CheckAsync(long arrival)
     {
         Task<State> next;
         bool wasChecking;
         lock (_lock)
         {
             next = (_next ??= new TaskCompletionSource<State>()).Task;
+            _nextArrival = Math.Max(_nextArrival, arrival);
             (wasChecking, _isChecking) = (_isChecking, true);
         }
         if (!wasChecking)
@@ -32,11 +39,11 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
 
     private async Task RunAsync()
     {
-        while (TakeNext() is { } next)
+        while (TakeNext() is ({ } next, long arrival))
         {
             try
             {
-                State state = await ReadAsync().InPlace();
+                State state = await ReadAsync(arrival).InPlace();
                 InlineCompletion.Complete(store, () => next.SetResult(state));
             }
             catch (Exception failed)
@@ -48,17 +55,17 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
         }
     }
 
-    private TaskCompletionSource<State>? TakeNext()
+    private (TaskCompletionSource<State>? Next, long Arrival) TakeNext()
     {
         lock (_lock)
         {
-            TaskCompletionSource<State>? next = _next;
-            (_next, _isChecking) = (null, next is not null);
-            return next;
+            (TaskCompletionSource<State>? next, long arrival) = (_next, _nextArrival);
+            (_next, _nextArrival, _isChecking) = (null, 0, next is not null);
+            return (next, arrival);
         }
     }
 
-    private async ValueTask<State> ReadAsync()
+    private async ValueTask<State> ReadAsync(long arrival)
     {
         Transaction read = Transaction.Always(
             Operation.Get(name), Operation.Range(BarrierMarker.FallbackKey(name)), Operation.Range(line.Keys, new RangeOptions { CountOnly = true }));
@@ -66,12 +73,21 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
         (KeyValue? primary, KeyValue? fallback) = (Single(seen.Results[0]), Single(seen.Results[1]));
         BarrierMarker marker = new(name, primary, fallback);
         // List the participants only if enough may have arrived. The count is an upper bound, because it includes other keys under the name.
-        if (((RangeResult)seen.Results[2]).Count - (fallback is null ? 0 : 1) >= participants && await TryOpenAsync(marker).InPlace())
-            return new State(marker.Passed, Changed: null);
+        bool mayOpen = arrival > marker.Passed && ((RangeResult)seen.Results[2]).Count - (fallback is null ? 0 : 1) >= participants;
+        bool isDeferred = mayOpen && await HasLaterArrivalAsync(arrival).InPlace();
+        if (mayOpen && !isDeferred && await TryOpenAsync(marker).InPlace())
+            return new State(marker.Passed, Changed: null, IsDeferred: false);
         // Reuse a pending watch from an earlier check, because it also reports every change after this check.
         if (_changed is null or { IsValueCreated: true, Value.IsCompleted: true })
             _changed = new Lazy<Task>(() => ChangeWait.NextOfAnyAsync(store, marker.Keys, seen.Revision, closed).AsTask());
-        return new State(marker.Passed, _changed);
+        return new State(marker.Passed, _changed, isDeferred);
+    }
+
+    private async ValueTask<bool> HasLaterArrivalAsync(long arrival)
+    {
+        RangeOptions newest = new() { SortBy = SortBy.CreateRevision, Descending = true, Limit = 1 };
+        RangeResult found = await store.RangeAsync(line.Keys, newest, closed).InPlace();
+        return found.Items is [var last] && last.CreateRevision > arrival && line.IsOfLine(last);
     }
 
     // Lets all complete groups of participants pass. Returns false if no group is complete.
@@ -90,5 +106,6 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
 
     /// <param name="Passed">Participants with this create revision or an older one have passed.</param>
     /// <param name="Changed">Completes when the marker may have changed. Null if it has changed already.</param>
-    internal sealed record State(long Passed, Lazy<Task>? Changed);
+    /// <param name="IsDeferred">Whether a group may be complete, and a later participant is expected to open the barrier.</param>
+    internal sealed record State(long Passed, Lazy<Task>? Changed, bool IsDeferred);
 }

@@ -14,7 +14,11 @@ internal sealed class LocalBarrier
     /// <summary>How many participants of a burst share a lease.</summary>
     public const int KeysPerLease = 64;
 
+    // How long a participant leaves the opening to a later one, which may have crashed or given up.
+    private static readonly TimeSpan DeferralMax = TimeSpan.FromSeconds(1);
+
     private readonly IKeyValueStore _store;
+    private readonly TimeProvider _time;
     private readonly LeasePool _leases;
     private readonly Admission _admission;
     private readonly string _name;
@@ -26,7 +30,7 @@ internal sealed class LocalBarrier
 
     public LocalBarrier(IKeyValueStore store, TimeProvider time, LeasePool leases, Admission admission, WaitQueue line, string name, int participants)
     {
-        (_store, _leases, _admission, _name) = (store, leases, admission, name);
+        (_store, _time, _leases, _admission, _name) = (store, time, leases, admission, name);
         _monitor = new BarrierMonitor(store, name, line, participants, _closed.Token);
         _endless = new WaitDeadline(time, Timeout.InfiniteTimeSpan);
     }
@@ -107,9 +111,9 @@ internal sealed class LocalBarrier
 
     private async ValueTask WaitAsync(long revision, WaitDeadline deadline, CancellationToken cancellationToken)
     {
-        for (bool isLate = false; ;)
+        for (bool isLate = false, mayDefer = true; ;)
         {
-            BarrierMonitor.State state = await _monitor.CheckAsync().WaitAsync(cancellationToken).InPlace();
+            BarrierMonitor.State state = await _monitor.CheckAsync(mayDefer ? revision : long.MaxValue).WaitAsync(cancellationToken).InPlace();
             if (revision <= state.Passed)
                 return;
             if (state.Changed is not { } changed)
@@ -118,7 +122,9 @@ internal sealed class LocalBarrier
                 throw HoldRules.TooLate($"Too few participants reached the barrier '{_name}'", deadline.Timeout, isOwn: false);
             // After the timeout the marker is read once more, because others may have opened the barrier and left since the last read.
             isLate = deadline.IsOver;
-            await deadline.UntilAsync(cancel => new ValueTask(changed.Value.WaitAsync(cancel)), cancellationToken).InPlace();
+            WaitDeadline next = state.IsDeferred && deadline.Left > DeferralMax ? new WaitDeadline(_time, DeferralMax) : deadline;
+            await next.UntilAsync(cancel => new ValueTask(changed.Value.WaitAsync(cancel)), cancellationToken).InPlace();
+            mayDefer = !isLate && changed is { IsValueCreated: true, Value.IsCompleted: true };
         }
     }
 

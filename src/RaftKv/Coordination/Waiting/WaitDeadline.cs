@@ -12,7 +12,7 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
 
     public bool IsOver => Left <= TimeSpan.Zero;
 
-    private TimeSpan Left => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerMax : timeout - time.GetElapsedTime(_start);
+    public TimeSpan Left => timeout == System.Threading.Timeout.InfiniteTimeSpan ? TimerMax : timeout - time.GetElapsedTime(_start);
 
     /// <summary>Like <see cref="ChangeWait.NextAsync"/>, but also returns at the deadline. The caller must check its condition.</summary>
     public ValueTask UntilChangedAsync(IKeyValueStore store, KeyRange keys, long seen, bool onlyDeletes, CancellationToken cancellationToken) =>

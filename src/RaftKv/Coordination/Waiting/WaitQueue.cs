@@ -85,11 +85,11 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     /// <summary>Whether a caller that arrived now could proceed without waiting.</summary>
     public async ValueTask<bool> IsFreeAsync(WaitRule rule, CancellationToken cancellationToken)
     {
-        (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: 0, isLocal: true, cancellationToken).InPlace();
+        (List<KeyValue>? line, _) = await ReadOlderAsync(rule, own: null, isLocal: true, cancellationToken).InPlace();
         if (rule.Next(Keys, line!) is null)
             return true;
         // Confirm with a linearizable read, because this member may not have applied the holder's release yet.
-        (line, _) = await ReadOlderAsync(rule, own: 0, isLocal: false, cancellationToken).InPlace();
+        (line, _) = await ReadOlderAsync(rule, own: null, isLocal: false, cancellationToken).InPlace();
         return rule.Next(Keys, line!) is null;
     }
 
@@ -155,7 +155,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, lease.Ended);
         try
         {
-            (WaitEntry? place, long count) = await EnterAsync(lease, waiter.Value, either.Token).InPlace();
+            (WaitEntry? place, long count) = await EnterAsync(lease, waiter, either.Token).InPlace();
             if (place is null)
                 return (WaitResult.Lost, null, null);
             waiter.Ticket.MarkEntered();
@@ -178,13 +178,12 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
 
     // Writes the caller's key and counts the queue in one transaction, so a caller that need not wait reads no keys. If the key already exists, it
     // comes from a delayed write by the lease's previous user.
-    private async ValueTask<(WaitEntry? WaitEntry, long Count)> EnterAsync(
-        HeldLease lease, ReadOnlyMemory<byte> value, CancellationToken cancellationToken)
+    private async ValueTask<(WaitEntry? WaitEntry, long Count)> EnterAsync(HeldLease lease, Waiter waiter, CancellationToken cancellationToken)
     {
-        byte[] key = [.. _prefix, .. KeyRange.Bytes(lease.Id.ToString("x", CultureInfo.InvariantCulture))];
+        byte[] key = [.. _prefix, .. KeyRange.Bytes(waiter.Rule.KeyPrefix + lease.Id.ToString("x", CultureInfo.InvariantCulture))];
         TransactionResult? entered = await store.TryCommitAsync(
             Transaction.When(Compare.CreateRevision(KeyRange.Single(key)).Equal(0)).Then(
-                Operation.Put(key, value, new PutOptions { Lease = lease.Id }),
+                Operation.Put(key, waiter.Value, new PutOptions { Lease = lease.Id }),
                 Operation.Range(Keys, new RangeOptions { CountOnly = true })),
             cancellationToken).InPlace();
         if (entered is not { Succeeded: true })
@@ -202,14 +201,14 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         while (true)
         {
             // Older keys can be deleted but never added. A stale read is therefore safe, provided that it includes the caller's own key.
-            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, place.Revision, isLocal: true, cancellationToken).InPlace();
+            (List<KeyValue>? older, long revision) = await ReadOlderAsync(rule, place, isLocal: true, cancellationToken).InPlace();
             if (revision < seen)
-                (older, revision) = await ReadOlderAsync(rule, place.Revision, isLocal: false, cancellationToken).InPlace();
+                (older, revision) = await ReadOlderAsync(rule, place, isLocal: false, cancellationToken).InPlace();
             if (older is null)
                 return (WaitResult.Lost, null);
             if (rule.Next(Keys, older) is not { } awaited)
             {
-                bool isIntact = !rule.MustSignal(older) || await SignalAsync(place, cancellationToken).InPlace();
+                bool isIntact = !rule.MustSignal || await SignalAsync(place, cancellationToken).InPlace();
                 return (isIntact ? WaitResult.Acquired : WaitResult.Lost, null);
             }
             ticket.MarkBlocked();
@@ -227,10 +226,10 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
         }
     }
 
-    // Reads the keys older than the caller's key, newest first, and only as many as the rule needs. 'own' is the create revision of the caller's key,
-    // or 0 to read from the newest key. The list is null if the caller's key is not in the queue.
+    // Reads the keys older than the caller's key, newest first, and only as many as the rule needs. If the caller has no entry, it reads from the
+    // newest key. The list is null if the caller's key is not in the queue.
     private async ValueTask<(List<KeyValue>? Older, long Revision)> ReadOlderAsync(
-        WaitRule rule, long own, bool isLocal, CancellationToken cancellationToken)
+        WaitRule rule, WaitEntry? own, bool isLocal, CancellationToken cancellationToken)
     {
         for (int limit = (int)Math.Min(int.MaxValue, rule.PageSize + 1L); ; limit = Grow(limit))
         {
@@ -238,18 +237,39 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             {
                 SortBy = SortBy.CreateRevision,
                 Descending = true,
-                CreateRevisionMax = own,
+                CreateRevisionMax = own?.Revision ?? 0,
                 Limit = limit,
                 KeysOnly = !rule.ReadsValues && limit > PageWithValuesMax,
                 Serializable = isLocal,
             };
-            RangeResult found = await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace();
+            RangeResult found = rule.KeyPrefix.Length == 0
+                ? await store.RangeAsync(Keys, newestFirst, cancellationToken).InPlace()
+                : await ReadOutsidePrefixAsync(rule.KeyPrefix, own, newestFirst, cancellationToken).InPlace();
             List<KeyValue> older = await ContendersAsync(found, newestFirst, cancellationToken).InPlace();
-            if (own != 0 && older.RemoveAll(pair => pair.CreateRevision == own) == 0)
+            if (own is not null && older.RemoveAll(pair => pair.CreateRevision == own.Revision) == 0)
                 return (null, found.Revision);
             if (!found.More || rule.CanDecide(older))
                 return (older, found.Revision);
         }
+    }
+
+    // Reads a page from each side of a prefix, and the caller's own key, at one revision.
+    private async ValueTask<RangeResult> ReadOutsidePrefixAsync(string prefix, WaitEntry? own, RangeOptions page, CancellationToken cancellationToken)
+    {
+        KeyRange skipped = KeyRange.Prefix($"{name}/{prefix}");
+        List<KeyRange> ranges = [KeyRange.Between(skipped.End!.Value, Keys.End!.Value), KeyRange.Between(_prefix, skipped.Start)];
+        if (own is not null)
+            ranges.Add(KeyRange.Single(own.Key));
+        Transaction read = Transaction.Always([.. ranges.Select(range => Operation.Range(range, page))]);
+        TransactionResult result = await store.TransactAsync(read, cancellationToken).InPlace();
+        RangeResult[] pages = [.. result.Results.Cast<RangeResult>()];
+        return new RangeResult
+        {
+            Revision = result.Revision,
+            Count = pages.Sum(static one => one.Count),
+            More = pages.Any(static one => one.More),
+            Items = [.. pages.SelectMany(static one => one.Items)],
+        };
     }
 
     private async ValueTask<bool> SignalAsync(WaitEntry place, CancellationToken cancellationToken)

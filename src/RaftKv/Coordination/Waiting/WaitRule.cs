@@ -17,6 +17,9 @@ internal abstract class WaitRule
     /// <summary>The value of a caller's key. Clients that do not know the value treat the caller as exclusive.</summary>
     public virtual ReadOnlyMemory<byte> Value => default;
 
+    /// <summary>What precedes the lease ID in a caller's key. If it is not empty, the caller does not read other keys with this prefix.</summary>
+    public virtual string KeyPrefix => "";
+
     /// <summary>Whether the rule needs the values of the older keys.</summary>
     public virtual bool ReadsValues => false;
 
@@ -32,8 +35,8 @@ internal abstract class WaitRule
     /// <summary>Whether the newest of the older keys determine the result of <see cref="Next"/>, so that the rest need not be read.</summary>
     public virtual bool CanDecide(IReadOnlyList<KeyValue> older) => older.Count >= PageSize;
 
-    /// <summary>Whether a caller that may proceed after reading these keys must first rewrite its key, as a signal to later callers.</summary>
-    public virtual bool MustSignal(IReadOnlyList<KeyValue> older) => false;
+    /// <summary>Whether a caller that may proceed after reading the queue must first rewrite its key, as a signal to later callers.</summary>
+    public virtual bool MustSignal => false;
 
     /// <summary>The change to wait for, or null if the caller may proceed.</summary>
     /// <param name="line">The range of the wait queue.</param>
@@ -58,28 +61,24 @@ internal abstract class WaitRule
         public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilDeleted(older.Count == 0 ? null : older[0]);
     }
 
-    // A shared holder that had to read many keys rewrites its own key. A shared key with a version above 1 thus proves that no older key is
-    // exclusive, so later callers can stop reading there.
+    // Only exclusive callers block a shared one. Shared keys have a prefix, so that a caller can skip all of them. Earlier releases write shared
+    // keys without it, so the values of the other keys still count.
     private sealed class SharedLockRule : WaitRule
     {
         public override ReadOnlyMemory<byte> Value => SharedValue;
 
-        public override bool ReadsValues => true;
+        // Every release ignores leading zeros in a lease ID. An ID that another client has padded to 16 digits has fewer.
+        public override string KeyPrefix => "0000000000000000";
 
-        public override int PageSize => 16;
+        public override bool ReadsValues => true;
 
         public override bool IsFirst(long count) => count == 1;
 
-        public override bool CanDecide(IReadOnlyList<KeyValue> older) => older.Any(IsDecisive);
+        public override bool CanDecide(IReadOnlyList<KeyValue> older) => older.Any(IsExclusive);
 
-        public override bool MustSignal(IReadOnlyList<KeyValue> older) => older.Count >= PageSize / 2 && !older.Take(PageSize / 2).Any(IsDecisive);
-
-        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) =>
-            UntilDeleted(older.FirstOrDefault(IsDecisive) is { } pair && IsExclusive(pair) ? pair : null);
+        public override Awaited? Next(KeyRange line, IReadOnlyList<KeyValue> older) => UntilDeleted(older.FirstOrDefault(IsExclusive));
 
         private static bool IsExclusive(KeyValue pair) => !pair.Value.Span.SequenceEqual(SharedValue);
-
-        private static bool IsDecisive(KeyValue pair) => IsExclusive(pair) || pair.Version > 1;
     }
 
     private sealed class UnlimitedRule : WaitRule
@@ -95,7 +94,7 @@ internal abstract class WaitRule
 
         public override bool IsFirst(long count) => count <= countMax;
 
-        public override bool MustSignal(IReadOnlyList<KeyValue> older) => true;
+        public override bool MustSignal => true;
 
         // Any holder may leave first, so the first waiter watches the whole queue. Each later waiter watches only its predecessor's key, which the
         // predecessor rewrites when it acquires a slot.
