@@ -7,7 +7,7 @@ using RaftKv.Tests.Support;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>Members with the last release's libraries and members with today's send each other their state.</summary>
+/// <summary>Members with a release's libraries and members with today's send each other their state.</summary>
 public sealed class MixedTransferTests
 {
     private const int Keys = 1500;
@@ -34,7 +34,8 @@ public sealed class MixedTransferTests
                 await store.DisposeAsync();
                 return "";
             }
-            foreach (int[] some in Enumerable.Range(word == "fill" ? 0 : 1, word == "fill" ? Keys : word == "overwrite" ? 50 : 0).Chunk(50))
+            IEnumerable<int> numbers = word switch { "fill" => Enumerable.Range(0, Keys), "overwrite" => Enumerable.Range(1, 50), _ => [] };
+            foreach (int[] some in numbers.Chunk(50))
                 await Task.WhenAll(some.Select(number => store.PutAsync($"key/{number}", Value(number)).AsTask()));
             RangeResult all = await store.RangeAsync(KeyRange.All);
             return string.Join('\n', all.Items.Select(pair => $"{pair.KeyText} {pair.ModRevision} {pair.ValueText}"));
@@ -42,12 +43,14 @@ public sealed class MixedTransferTests
     }
 
     [Theory, Long]
-    [InlineData(true, false)]
-    [InlineData(false, true)]
-    [InlineData(false, false)]
-    public async Task A_member_that_was_away_receives_the_state_of_the_others(bool areSendersReleased, bool isReceiverReleased)
+    [InlineData("dc9170f0", true, false)]
+    [InlineData("dc9170f0", false, true)]
+    [InlineData(null, true, false)]
+    [InlineData(null, false, true)]
+    [InlineData(null, false, false)]
+    public async Task A_member_that_was_away_receives_the_state_of_the_others(string? commit, bool areSendersReleased, bool isReceiverReleased)
     {
-        LibraryContext libraries = MixedObjectTests.LastRelease();
+        LibraryContext libraries = MixedObjectTests.Release(commit);
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
         Task<Func<string, Task<string>>> Start(int member) => (member == 2 ? isReceiverReleased : areSendersReleased)
@@ -62,10 +65,15 @@ public sealed class MixedTransferTests
             await members[1]("describe");
             await members[2]("stop");
             string expected = await members[0]("fill");
-            // An idle log may keep the put's bytes, in a segment that is not yet released or in a reused file.
-            for (int round = 0; round < 200 && (IsInLog(folder.Path, 0) || IsInLog(folder.Path, 1)); round++)
-                expected = await members[0]("overwrite");
-            await Until.True(() => !IsInLog(folder.Path, 0) && !IsInLog(folder.Path, 1), "the senders have released the first put");
+            // A released segment keeps its bytes as a spare file until new writes reuse it. After a slow checkpoint, the release comes too
+            // late for the writes above to do that.
+            await Until.True(
+                async () =>
+                {
+                    expected = await members[0]("overwrite");
+                    return !IsInLog(folder.Path, 0) && !IsInLog(folder.Path, 1);
+                },
+                "the senders have reused the segment of the first put");
 
             members[2] = await Start(2);
 
