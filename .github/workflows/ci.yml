@@ -32,6 +32,11 @@ jobs:
   full:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
+    # .ci/run installs Debian 12's packages as root, and its tests create network namespaces and mount file systems. This image is Debian 12 with
+    # npm, git, a C compiler and ICU.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --shm-size 2g
     steps:
       - uses: actions/checkout@v4
         with:
@@ -39,4 +44,11 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+          generate-run-shell: false
+      # The checkout belongs to the runner's user, so git would refuse to read it as root.
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: bash .ci/run

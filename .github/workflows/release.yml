@@ -25,6 +25,8 @@ jobs:
       - uses: actions/setup-dotnet@v4
         with:
           global-json-file: global.json
+      # The native program needs a linker and the headers of zlib. The other programs pack and verify the archives.
+      - run: sudo apt-get update && sudo apt-get install -y --no-install-recommends clang zlib1g-dev curl zip unzip
       # A known vulnerability in any dependency is a warning, and warnings fail the build.
       - run: eng/release.sh -p:NuGetAudit=true -p:NuGetAuditMode=all
       - uses: actions/upload-artifact@v4
