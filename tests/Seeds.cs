@@ -2,13 +2,20 @@ using System.Globalization;
 
 namespace RaftKv;
 
-/// <summary>How many rounds a seeded test runs. RAFTKV_ROUNDS multiplies the full number.</summary>
+/// <summary>The seeds of randomized tests. They are fixed, unless RAFTKV_ROUNDS multiplies them or RAFTKV_FROM sets the first one.</summary>
 internal static class Seeds
 {
     private static readonly int? Factor =
         int.TryParse(Environment.GetEnvironmentVariable("RAFTKV_ROUNDS"), NumberStyles.None, CultureInfo.InvariantCulture, out int factor)
             ? factor
             : null;
+
+    public static ulong First { get; } = ulong.Parse(Environment.GetEnvironmentVariable("RAFTKV_FROM") ?? "1", CultureInfo.InvariantCulture);
+
+    /// <summary>The configuration of an FsCheck property. By default, FsCheck would take its seed from the clock.</summary>
+    public static FsCheck.Config ForProperty(int rounds) =>
+        FsCheck.Config.QuickThrowOnFailure.WithMaxTest(rounds).WithQuietOnSuccess(true)
+            .WithReplay(new FsCheck.Replay(new FsCheck.Rnd(First), size: null));
 
     public static int Rounds(int full) => full * (Factor ?? 1);
 

@@ -9,7 +9,7 @@ public sealed class OrdersScalingTests
     public async Task Nothing_is_lost_when_replicas_are_rolled_out_and_moved() =>
         await LiveAsync(sizes: [], rollouts: 1, killsVoter: false);
 
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public async Task No_request_fails_during_ten_rollouts_or_scaling_between_three_and_twenty_replicas()
     {
         IReadOnlyCollection<string> failures = await LiveAsync(sizes: [7, 20, 3, 5], rollouts: 10, killsVoter: true);

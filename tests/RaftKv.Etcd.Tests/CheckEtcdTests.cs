@@ -40,7 +40,7 @@ public sealed class CheckEtcdTests
         Assert.Contains($"Cannot create a temporary folder in {unwritable}", run.Log, StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task An_etcd_can_be_checked_while_it_writes()
     {
         await using EtcdLife life = new(seed: 1);
@@ -57,7 +57,7 @@ public sealed class CheckEtcdTests
         }
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Checking_a_running_etcd_reports_what_would_prevent_a_takeover()
     {
         using TemporaryFolder data = new();

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>The console of a server, as browsers ask for it.</summary>
 public sealed class ConsoleTests
 {
-    [Fact]
+    [Fact, External]
     public async Task With_authentication_the_console_admits_only_users_who_may_read_all_keys()
     {
         await using TestServer server = await TestServer.StartAsync("--enable-console");
@@ -33,7 +33,7 @@ public sealed class ConsoleTests
         Assert.Contains("\"members\":", await root.GetStringAsync(status), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_console_cookie_is_invalid_after_roles_change()
     {
         using CertificateFolder files = new();

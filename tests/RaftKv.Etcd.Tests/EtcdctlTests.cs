@@ -8,7 +8,7 @@ public sealed class EtcdctlTests
 {
     public static TheoryData<string> Stories => new(Story.Names);
 
-    [Theory]
+    [Theory, External]
     [MemberData(nameof(Stories))]
     public async Task Etcdctl_commands_print_the_same_output_as_with_etcd(string name)
     {
@@ -29,7 +29,7 @@ public sealed class EtcdctlTests
     }
 
     /// <summary>Asks the etcd that is installed, and keeps what it answers: <c>Scripts/record.sh</c> runs it.</summary>
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public async Task Record_what_etcd_answers()
     {
         string folder = Path.Combine(Path.GetDirectoryName(OwnFile())!, "Stories", await Etcdctl.VersionAsync());

@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>The way back: a real etcd starts on what was exported, and answers as the one did from which it came.</summary>
 public sealed class ExportTests
 {
-    [Theory]
+    [Theory, External]
     [InlineData("single-3.5.30", true)]
     [InlineData("single-3.4.23", false)]
     [InlineData("replay-3.5.30", false)]
@@ -29,7 +29,7 @@ public sealed class ExportTests
         Assert.Equal("OK\n", await Etcdctl.RunAsync(etcd, $"put after 1 {string.Join(' ', Root(sample))}"));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task An_alarm_survives_an_export_and_a_new_takeover()
     {
         using EtcdSample sample = new("single-3.4.23");

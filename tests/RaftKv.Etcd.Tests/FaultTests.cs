@@ -13,7 +13,7 @@ public sealed class FaultTests(ITestOutputHelper output)
     private static readonly TimeSpan Calm = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan RoundTime = TimeSpan.FromMinutes(1);
 
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public async Task Nothing_acknowledged_is_lost_and_no_watch_has_a_gap_while_leaders_are_killed()
     {
         TimeSpan duration = TimeSpan.FromSeconds(

@@ -5,14 +5,14 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>Clients for etcd that others wrote, in other languages.</summary>
 public sealed class ForeignClientTests
 {
-    [Fact]
+    [Fact, External]
     public async Task The_python_client_puts_reads_watches_locks_and_leases()
     {
         await using TestServer server = await TestServer.StartAsync();
         await ClientScript.RunAsync("python-etcd3.py", $"{server.Port}");
     }
 
-    [Fact]
+    [Fact, External]
     public async Task The_Node_client_works_against_a_cluster_of_three_members()
     {
         TestServer[] servers = await TestServer.StartThreeAsync();

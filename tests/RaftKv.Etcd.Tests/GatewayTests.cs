@@ -104,7 +104,7 @@ public sealed class GatewayTests
         await PostAsync(left, "kv/txn", """{"success":[{"request_range":{"key":"Zm9v","serializable":true}}]}""");
     }
 
-    [Fact]
+    [Fact, External]
     public async Task The_bytes_of_a_request_are_counted_once_over_gRPC_and_as_JSON()
     {
         await using TestServer server = await TestServer.StartAsync();
@@ -165,7 +165,7 @@ public sealed class GatewayTests
 
     [Theory]
     [InlineData("raftkv")]
-    [InlineData("etcd")]
+    [InlineData("etcd", Traits = ["Category", "External"])]
     public async Task A_WebSocket_carries_one_request_or_response_per_message(string program)
     {
         await using TestServer server = await (program == "etcd" ? TestServer.StartEtcdAsync(Programs.Require("etcd"), []) : TestServer.StartAsync());

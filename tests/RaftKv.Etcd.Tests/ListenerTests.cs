@@ -10,7 +10,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>What is served where.</summary>
 public sealed class ListenerTests
 {
-    [Fact]
+    [Fact, External]
     public async Task A_separate_HTTP_port_enforces_the_allowed_hosts_and_origins()
     {
         int port = TestServer.FreePort();
@@ -33,7 +33,7 @@ public sealed class ListenerTests
         Assert.Equal("OK\n", await Etcdctl.RunAsync(server, "put a b"));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_Unix_socket_listener_replaces_a_stale_socket_file()
     {
         Assert.SkipUnless(OperatingSystem.IsLinux(), "An empty file stands for the old socket, which only Linux treats alike.");
@@ -45,7 +45,7 @@ public sealed class ListenerTests
         Assert.Equal((0, "OK\n"), await Programs.RunAsync("etcdctl", "", $"--endpoints=unix://{path}", "put", "a", "b"));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_TLS_metrics_port_does_not_serve_the_API()
     {
         using CertificateFolder files = new();
@@ -97,7 +97,7 @@ public sealed class ListenerTests
         }
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_unix_socket_serves_with_TLS()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "The client knows no unix sockets there.");

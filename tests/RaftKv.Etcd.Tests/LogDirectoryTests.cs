@@ -95,7 +95,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(3, await PutAsync("c", Wal("wal")));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_second_takeover_after_etcd_ran_again_moves_the_first_log_to_superseded()
     {
         string etcd = Programs.Require("etcd");
@@ -112,7 +112,7 @@ public sealed class LogDirectoryTests : IDisposable
         await Tool.SucceedAsync("check", $"--data-dir={At($"data/superseded/{time}")}", Wal($"wal/superseded/{time}"));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_log_that_etcd_left_is_not_replayed_over_a_restored_backup()
     {
         Programs.Require("etcdutl");
@@ -134,7 +134,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(1, await PutAsync("new", Wal("wal")));
     }
 
-    [Theory]
+    [Theory, External]
     [InlineData(false)]
     [InlineData(true)]
     public async Task An_etcd_that_ran_after_a_restore_is_taken_over_with_its_writes(bool isLogCopied)
@@ -150,7 +150,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(3, await PutAsync("c", Wal("wal")));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_backup_restored_without_a_WAL_directory_can_be_served_with_one()
     {
         await RestoreOneKeyAsync();
@@ -161,7 +161,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.True(HoldsLog("wal/raftkv"));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task After_etcd_and_raftkv_both_wrote_startup_fails_until_the_etcd_log_is_discarded()
     {
         await PutByEtcdAsync("a");
@@ -176,7 +176,7 @@ public sealed class LogDirectoryTests : IDisposable
         Assert.Equal(3, await PutAsync("d", Wal("wal")));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Discarding_etcd_files_keeps_the_log_of_another_member()
     {
         await RestoreOneKeyAsync();

@@ -20,7 +20,13 @@ public sealed class MemberFolderTests : IDisposable
         TakenOverInFirstLayout,
     }
 
-    public static TheoryData<Past> Pasts => [.. Enum.GetValues<Past>()];
+    public static TheoryData<Past> Pasts =>
+    [
+        Past.Founded,
+        Past.FoundedInFirstLayout,
+        new TheoryDataRow<Past>(Past.TakenOver) { Traits = { ["Category"] = ["External"] } },
+        new TheoryDataRow<Past>(Past.TakenOverInFirstLayout) { Traits = { ["Category"] = ["External"] } },
+    ];
 
     private string Data => Named("data");
 
@@ -48,7 +54,7 @@ public sealed class MemberFolderTests : IDisposable
 
     [Theory]
     [InlineData(Past.Founded)]
-    [InlineData(Past.TakenOver)]
+    [InlineData(Past.TakenOver, Traits = ["Category", "External"])]
     public async Task A_member_folder_restored_beside_an_old_layout_store_sets_that_store_aside(Past past)
     {
         await BeginAsync(past);
@@ -99,7 +105,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("backup first", await ServeAsync());
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Restored_files_copied_into_the_member_folder_set_the_existing_store_aside()
     {
         await BeginAsync(Past.TakenOver);
@@ -148,7 +154,7 @@ public sealed class MemberFolderTests : IDisposable
         }
     }
 
-    [Theory]
+    [Theory, External]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Writes_that_etcd_made_after_a_trial_run_of_raftkv_are_served(bool isFirstLayout)
@@ -166,7 +172,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("first", await ServeSetAsideAsync());
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Later_etcd_writes_are_served_even_if_etcd_also_compacted_and_changed_roles()
     {
         await RunEtcdAsync("first");
@@ -181,7 +187,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("first second", await ServeAsync());
     }
 
-    [Theory]
+    [Theory, External]
     [InlineData(false, "etcd")]
     [InlineData(false, "raftkv")]
     [InlineData(true, "etcd")]
@@ -207,7 +213,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal(chosen == "etcd" ? "etcd first" : "first raftkv", await ServeAsync());
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_role_change_that_is_only_in_the_log_of_a_killed_raftkv_counts_as_a_write()
     {
         await RunEtcdAsync("first");
@@ -220,7 +226,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Contains("both etcd and raftkv have written", await RefuseAsync(), StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, External]
     [MemberData(nameof(Pasts))]
     public async Task Starting_etcd_by_mistake_without_writing_loses_no_data(Past past)
     {
@@ -232,7 +238,7 @@ public sealed class MemberFolderTests : IDisposable
         Assert.Equal("first raftkv", await ServeAsync());
     }
 
-    [Theory]
+    [Theory, External]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Defragmenting_the_etcd_files_after_a_takeover_loses_no_data(bool isRestored)

@@ -27,7 +27,7 @@ public sealed partial class MetricsTests : IDisposable
 
     public void Dispose() => _folder.Dispose();
 
-    [Fact]
+    [Fact, External]
     public async Task Every_applicable_etcd_metric_is_exported_with_the_same_type_and_labels()
     {
         string etcd = Programs.Require("etcd");

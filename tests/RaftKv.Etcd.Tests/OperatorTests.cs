@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>What people who run etcd type and put into scripts, and which answers with figures of its own.</summary>
 public sealed class OperatorTests
 {
-    [Fact]
+    [Fact, External]
     public async Task A_server_serves_although_its_log_is_on_a_full_disk()
     {
         Assert.SkipUnless(File.Exists("/dev/full"), "There is no device that is always full.");
@@ -15,7 +15,7 @@ public sealed class OperatorTests
         Assert.Single(server.Log.Split('\n'), line => line.StartsWith("the log cannot be written", StringComparison.Ordinal));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Common_etcdctl_commands_succeed()
     {
         await using TestServer server = await TestServer.StartAsync(
@@ -40,7 +40,7 @@ public sealed class OperatorTests
             Assert.Contains(part, await Etcdctl.RunAsync(server, line), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_full_store_refuses_puts_until_history_is_compacted_and_the_alarm_disarmed()
     {
         await using TestServer server = await TestServer.StartAsync("--quota-backend-bytes=2000000");

@@ -7,7 +7,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>The two proxies of etcd's own program, in front of <c>raftkv</c>.</summary>
 public sealed class ProxyTests
 {
-    [Theory]
+    [Theory, External]
     [InlineData("grpc-proxy")]
     [InlineData("gateway")]
     public async Task An_etcd_proxy_works_in_front_of_the_server(string kind)

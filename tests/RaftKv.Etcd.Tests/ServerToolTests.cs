@@ -13,7 +13,7 @@ public sealed partial class ServerToolTests
 
     [Theory]
     [InlineData(false)]
-    [InlineData(true)]
+    [InlineData(true, Traits = ["Category", "External"])]
     public async Task The_key_commands_work_against_a_server_as_they_do_against_an_application(bool isEtcd)
     {
         if (isEtcd)
@@ -92,7 +92,7 @@ public sealed partial class ServerToolTests
         Assert.Equal((1, true), (exitCode, refusal.Contains("serves no operators on this port", StringComparison.Ordinal)));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_member_of_a_release_without_operator_access_gives_one_clear_error()
     {
         string released = Requires.Release("7cecf6b");

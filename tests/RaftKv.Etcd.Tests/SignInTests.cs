@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Tests;
 /// <summary>How a client becomes a user.</summary>
 public sealed class SignInTests
 {
-    [Theory]
+    [Theory, External]
     [InlineData(true, "OK")]
     [InlineData(false, "user name is empty")]
     public async Task A_certificate_identifies_the_user_only_with_client_cert_auth(bool isOn, string answer)
@@ -21,7 +21,7 @@ public sealed class SignInTests
         Assert.EndsWith("exit 1\n", await Etcdctl.RunAsync(server, $"{As("client")} put a b"), StringComparison.Ordinal);
     }
 
-    [Theory]
+    [Theory, External]
     [InlineData("RS256")]
     [InlineData("PS384")]
     [InlineData("ES256")]
@@ -38,7 +38,7 @@ public sealed class SignInTests
         Assert.Contains("authentication failed", await Etcdctl.RunAsync(server, "--user=root:wrong put a b"), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_certificate_works_as_a_JWT_public_key_and_unusable_key_files_are_reported()
     {
         using CertificateFolder files = new();

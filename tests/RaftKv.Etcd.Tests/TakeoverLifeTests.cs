@@ -15,7 +15,7 @@ public sealed class TakeoverLifeTests
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(Setting("RAFTKV_FROM", 1), 3 * Setting("RAFTKV_ROUNDS", 1))];
 
-    [Theory]
+    [Theory, External]
     [MemberData(nameof(Seeds))]
     public Task A_cluster_is_taken_over_after_any_random_history(int seed) => LiveAsync(seed, async life =>
     {
@@ -28,7 +28,7 @@ public sealed class TakeoverLifeTests
             await life.LeaveOneBehindAsync();
     });
 
-    [Fact]
+    [Fact, External]
     public Task A_follower_that_was_once_sent_a_snapshot_is_taken_over() => LiveAsync(0, async life =>
     {
         await life.JoinAsync(isRefusedFirst: false, promotes: true);
@@ -38,7 +38,7 @@ public sealed class TakeoverLifeTests
         await life.LeaveOneBehindAsync();
     });
 
-    [Fact]
+    [Fact, External]
     public async Task A_learner_whose_address_changed_remains_a_learner_although_etcd_drops_the_flag()
     {
         await using EtcdLife life = new(seed: 1);
@@ -56,7 +56,7 @@ public sealed class TakeoverLifeTests
         static string Nowhere() => $"http://127.0.0.1:{TestServer.FreePort()}";
     }
 
-    [Fact]
+    [Fact, External]
     public Task A_learner_that_etcd_rejected_is_not_taken_over_as_a_member() => LiveAsync(0, async life =>
     {
         await life.RestartAllAsync();

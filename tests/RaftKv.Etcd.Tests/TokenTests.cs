@@ -44,7 +44,7 @@ public sealed class TokenTests
 
     [Theory]
     [InlineData("raftkv")]
-    [InlineData("etcd")]
+    [InlineData("etcd", Traits = ["Category", "External"])]
     public async Task A_JWT_is_valid_only_within_its_lifetime_and_with_a_user_and_revision(string program)
     {
         using TemporaryFolder files = new();

@@ -64,7 +64,7 @@ public sealed class ToolTests
         Assert.Equal(201, Json(await Tool.SucceedAsync("snapshot", "status", file, "-w", "json")).GetProperty("revision").GetInt64());
     }
 
-    [Fact]
+    [Fact, External]
     public async Task A_snapshot_is_restored_for_all_members_with_a_bumped_revision()
     {
         using EtcdSample sample = new(Sample);

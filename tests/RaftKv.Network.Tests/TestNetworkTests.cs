@@ -5,7 +5,7 @@ public sealed class TestNetworkTests
 {
     private const int TimedOut = 124;
 
-    [Fact]
+    [Fact, External]
     public async Task Names_resolve_only_on_the_hosts_of_the_test_network()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -19,7 +19,7 @@ public sealed class TestNetworkTests
         Assert.Equal(before, await File.ReadAllTextAsync("/etc/hosts"));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Dropped_traffic_gets_no_response_until_the_network_is_healed()
     {
         using TestNetwork network = TestNetwork.Create();
@@ -33,7 +33,7 @@ public sealed class TestNetworkTests
         Assert.Equal(TimedOut, await KnockAsync(a, c, seconds: 0.3));
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Disposing_the_network_ends_its_processes_including_frozen_ones()
     {
         int?[] ids;

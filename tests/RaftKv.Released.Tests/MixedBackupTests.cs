@@ -14,7 +14,7 @@ public sealed class MixedBackupTests : IAsyncDisposable
 
     private RestoreOptions Backups => new() { Folder = Path.Combine(_folder.Path, "backups"), EncryptionKey = _key };
 
-    [Fact]
+    [Fact, External]
     public async Task Both_builds_continue_one_backup_chain_and_can_restore_it()
     {
         string released = Requires.Release();

@@ -11,7 +11,7 @@ public sealed class MixedQueueTests
 {
     private static readonly TakeOptions Twice = new() { WaitTimeout = TimeSpan.Zero, AttemptsMax = 2 };
 
-    [Theory]
+    [Theory, External]
     [InlineData("dc9170f0", false)]
     [InlineData(null, true)]
     public async Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters(string? commit, bool recordsAges)

@@ -23,7 +23,7 @@ public sealed class RollingUpgradeTests : IAsyncDisposable
     private readonly HttpClient _http = new();
     private long _watched;
 
-    [Fact]
+    [Fact, External]
     public async Task A_rolling_upgrade_loses_no_acknowledged_write_and_leaves_the_members_identical()
     {
         string released = Requires.Release();

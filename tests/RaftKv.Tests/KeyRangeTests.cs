@@ -13,7 +13,7 @@ public sealed class KeyRangeTests
             byte[] key = joined ? [.. prefix, .. rest] : rest;
             bool expected = key.AsSpan().StartsWith(prefix) && (key.Length > 0 || prefix.Length > 0);
             return key.Length == 0 || KeyRange.Prefix(prefix).Contains(key) == expected;
-        }).Check(Config.QuickThrowOnFailure.WithMaxTest(2000));
+        }).Check(Seeds.ForProperty(2000));
 
     [Theory]
     [InlineData(new byte[] { 0x61, 0xFF }, new byte[] { 0x62 })]

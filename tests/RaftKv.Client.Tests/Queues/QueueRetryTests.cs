@@ -11,7 +11,7 @@ public sealed class QueueRetryTests(Homes homes)
     private static readonly TakeOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime };
     private static readonly TakeOptions Twice = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime, AttemptsMax = 2 };
 
-    public static TheoryData<Home> Kinds { get; } = [Home.Embedded, Home.Server, Home.Etcd];
+    public static TheoryData<Home> Kinds { get; } = [Home.Embedded, Home.Server, Homes.EtcdRow];
 
     [Theory, MemberData(nameof(Kinds))]
     public async Task An_item_out_of_attempts_is_a_dead_letter_until_requeued_or_deleted(Home home)

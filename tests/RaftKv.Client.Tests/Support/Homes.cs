@@ -41,9 +41,11 @@ public sealed class Homes : IAsyncDisposable
     private readonly Dictionary<Home, Uri> _addresses = [];
     private readonly List<IAsyncDisposable> _open = [];
 
-    public static TheoryData<Home> All { get; } = [Home.Embedded, Home.SqliteLogs, Home.HttpPort, Home.Server, Home.Etcd];
+    public static TheoryDataRow<Home> EtcdRow => new(Home.Etcd) { Traits = { ["Category"] = ["External"] } };
 
-    public static TheoryData<Home> Remote { get; } = [Home.Server, Home.Etcd];
+    public static TheoryData<Home> All { get; } = [Home.Embedded, Home.SqliteLogs, Home.HttpPort, Home.Server, EtcdRow];
+
+    public static TheoryData<Home> Remote { get; } = [Home.Server, EtcdRow];
 
     /// <summary>The store of a kind; leaves the test out where there is no etcd.</summary>
     public async Task<IKeyValueStore> OpenAsync(Home home)

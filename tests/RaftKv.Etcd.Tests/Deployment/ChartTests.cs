@@ -10,7 +10,7 @@ public sealed class ChartTests
 {
     private static readonly string Server = Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli.dll");
 
-    [Fact]
+    [Fact, External]
     public async Task Kubernetes_accepts_the_manifests_under_the_restricted_pod_security_level()
     {
         string[] manifests =
@@ -27,7 +27,7 @@ public sealed class ChartTests
             await cluster.KubectlAsync("apply -n prod --dry-run=server --validate=strict --warnings-as-errors -f -", manifest);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Backups_go_to_a_mounted_claim_and_other_volumes_can_be_added()
     {
         YamlNode pod = await Chart.PodAsync(
@@ -43,14 +43,14 @@ public sealed class ChartTests
         Assert.Equal("/old", mounts["old"]);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Extra_arguments_keep_automatic_compaction_and_can_override_it()
     {
         Assert.Contains("--auto-compaction-retention=1h", Arguments(await Chart.ContainerAsync("extraArgs={--log-level=warn}")));
         Assert.Equal("--auto-compaction-retention=5m", Arguments(await Chart.ContainerAsync("extraArgs={--auto-compaction-retention=5m}"))[^1]);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task The_service_monitor_selects_the_metrics_service_with_the_job_label_that_the_alerts_use()
     {
         YamlNode monitor = Assert.Single(await Chart.ManifestsAsync("serviceMonitor.enabled=true", "ServiceMonitor"))["spec"];
@@ -64,7 +64,7 @@ public sealed class ChartTests
         Assert.Equal("raftkv-shop", $"{service["metadata"]["labels"][monitor["jobLabel"]]}");
     }
 
-    [Theory]
+    [Theory, External]
     [InlineData(false)]
     [InlineData(true)]
     public async Task Members_with_the_rendered_arguments_form_a_cluster_and_add_a_fourth_member(bool hasTls)

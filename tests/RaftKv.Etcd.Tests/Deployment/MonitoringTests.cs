@@ -8,7 +8,7 @@ namespace RaftKv.Etcd.Tests.Deployment;
 /// <summary>The alert rules and the dashboard ask Prometheus for what the server tells it.</summary>
 public sealed partial class MonitoringTests
 {
-    [Fact]
+    [Fact, External]
     public async Task Each_failure_raises_its_alert_and_a_healthy_cluster_raises_none()
     {
         (int exitCode, string output) = await Programs.RunAsync("promtool", "", "test", "rules", Chart.PathOf("alerts.test.yaml"));
@@ -16,7 +16,7 @@ public sealed partial class MonitoringTests
         Assert.True(exitCode == 0, output);
     }
 
-    [Fact]
+    [Fact, External]
     public async Task Every_dashboard_query_is_valid_for_Prometheus()
     {
         using TemporaryFolder folder = new();

@@ -10,7 +10,7 @@ public sealed class SettingsComparisonTests
 {
     public static TheoryData<int> Rounds => Seeds.Take(2);
 
-    [Theory]
+    [Theory, External]
     [MemberData(nameof(Rounds))]
     public async Task RaftKv_and_etcd_interpret_random_settings_identically(int seed)
     {

@@ -19,7 +19,7 @@ public sealed class PeersSimulationTests
     public void Replicas_that_join_leave_and_move_stay_one_cluster_and_lose_no_acknowledged_write() => Run(1, Seeds.Rounds(15), Steps, threads: 1);
 
     /// <summary>Set RAFTKV_SEEDS=FROM..TO to run other seeds.</summary>
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public void Replicas_stay_one_cluster_for_ten_thousand_seeds()
     {
         int[] ends = [.. (Environment.GetEnvironmentVariable("RAFTKV_SEEDS") ?? "1..10000").Split("..")

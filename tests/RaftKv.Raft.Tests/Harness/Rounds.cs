@@ -12,7 +12,7 @@ internal static class Rounds
     public static void ForSeeds(int count, string test, Action<ulong> action)
     {
         long? replay = Number("RAFTKV_SEED");
-        long first = replay ?? Number("RAFTKV_FROM") ?? 1;
+        long first = replay ?? (long)Seeds.First;
         long last = replay ?? first - 1 + Seeds.QuickRounds(count);
         for (long seed = first; seed <= last; seed++)
         {

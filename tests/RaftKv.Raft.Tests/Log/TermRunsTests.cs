@@ -9,7 +9,7 @@ public sealed class TermRunsTests
 {
     [Fact]
     public void Term_runs_match_a_plain_list_after_appends_truncations_and_compactions() =>
-        Prop.ForAll<int[]>(ArbMap.Default.ArbFor<int[]>(), AgreesWithList).QuickCheckThrowOnFailure();
+        Prop.ForAll<int[]>(ArbMap.Default.ArbFor<int[]>(), AgreesWithList).Check(Seeds.ForProperty(100));
 
     [Fact]
     public void LastNotAbove_skips_whole_terms_above_the_limit()

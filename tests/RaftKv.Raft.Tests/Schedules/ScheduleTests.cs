@@ -7,6 +7,10 @@ namespace RaftKv.Raft.Tests.Schedules;
 /// </summary>
 public sealed class ScheduleTests
 {
+    [Fact]
+    public void A_few_random_schedules_keep_every_invariant() =>
+        Rounds.ForSeeds(500, nameof(A_few_random_schedules_keep_every_invariant), static seed => ShrunkTrace.Run(seed));
+
     [Long]
     [Fact]
     public void Random_schedules_keep_every_invariant_and_make_progress_once_healed()

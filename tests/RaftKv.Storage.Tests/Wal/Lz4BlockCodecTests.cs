@@ -96,7 +96,7 @@ public sealed class Lz4BlockCodecTests
         }
     }
 
-    [Fact]
+    [Fact, External]
     public void The_lz4_command_reads_what_this_codec_writes()
     {
         if (!CommandIsInstalled())
@@ -112,7 +112,7 @@ public sealed class Lz4BlockCodecTests
         }
     }
 
-    [Fact]
+    [Fact, External]
     public void This_codec_reads_what_the_lz4_command_writes()
     {
         if (!CommandIsInstalled())

@@ -14,9 +14,6 @@ public sealed class SimulationTests
 
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
 
-    // Seeds that no run has had before, so that every run of the tests looks somewhere new.
-    private static readonly ulong Fresh = 1_000_000 + (ulong)(TimeProvider.System.GetUtcNow().ToUnixTimeSeconds() % 1_000_000_000);
-
     [Long]
     [Theory]
     [InlineData(1)]
@@ -26,13 +23,7 @@ public sealed class SimulationTests
     public void Store_invariants_hold_under_faults_with_fixed_seeds(ulong first) => Store.Check(first, first + (ulong)Seeds.Rounds(SeedsPerTest) - 1);
 
     [Fact]
-    public void Store_invariants_hold_under_faults_with_random_seeds()
-    {
-        ulong last = Fresh + (ulong)Seeds.QuickRounds(SeedsPerTest) - 1;
-        TestContext.Current.TestOutputHelper?.WriteLine($"seeds {Fresh} to {last}");
-
-        Store.Check(Fresh, last);
-    }
+    public void Store_invariants_hold_under_faults_with_a_few_seeds() => Store.Check(401, 400 + (ulong)Seeds.QuickRounds(SeedsPerTest));
 
     [Fact]
     public void Without_faults_every_call_is_answered()

@@ -80,7 +80,7 @@ public sealed class CommandCodecTests
             byte[] bytes = [MachineFormat.First, .. noise];
             OperationStatus status = CommandCodec.TryRead(bytes, MachineFormat.Newest, out StoreCommand? command);
             return (status == OperationStatus.Done) == (command is not null);
-        }).Check(Config.QuickThrowOnFailure.WithMaxTest(Seeds.QuickRounds(5000)));
+        }).Check(Seeds.ForProperty(Seeds.QuickRounds(5000)));
 
     [Fact]
     public void A_standalone_range_or_an_empty_key_is_rejected_as_a_command()

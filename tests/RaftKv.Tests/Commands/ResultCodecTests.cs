@@ -36,7 +36,7 @@ public sealed class ResultCodecTests
             byte[] bytes = [ResultCodec.Version, 1, .. noise];
             OperationStatus status = ResultCodec.TryRead(bytes, out StoreResult result);
             return (status == OperationStatus.Done) == (result.Status != default);
-        }).Check(Config.QuickThrowOnFailure.WithMaxTest(Seeds.QuickRounds(5000)));
+        }).Check(Seeds.ForProperty(Seeds.QuickRounds(5000)));
 
     private static StoreResult Result(SplittableRandom random) => new()
     {

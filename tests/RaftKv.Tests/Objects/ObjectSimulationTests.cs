@@ -15,7 +15,7 @@ public sealed class ObjectSimulationTests
     public void Under_faults_money_is_conserved_commands_apply_once_and_queries_see_acknowledged_writes() =>
         new Simulation(() => new BankWorkload()).Check(1, (ulong)Seeds.QuickRounds(20));
 
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public void Bank_invariants_hold_for_many_seeds()
     {
         Simulation simulation = new(() => new BankWorkload());

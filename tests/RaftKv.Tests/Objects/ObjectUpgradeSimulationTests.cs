@@ -11,14 +11,14 @@ public sealed class ObjectUpgradeSimulationTests
     [Fact]
     public void Upgrades_keep_acknowledged_commands_discard_failed_ones_and_migrate_once() => RunUpgrades(Enumerable.Range(1, 20));
 
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public void Upgrade_invariants_hold_for_many_seeds() => RunUpgrades(ManySeeds());
 
     [Long]
     [Fact]
     public void Every_result_agrees_with_the_final_state_and_healthy_replicas_keep_serving() => RunOutcomes(Enumerable.Range(1, 20));
 
-    [Fact(Explicit = true)]
+    [Fact(Explicit = true), Long]
     public void Outcome_invariants_hold_for_many_seeds() => RunOutcomes(ManySeeds());
 
     [Fact]

@@ -3,7 +3,7 @@ using RaftKv.Raft;
 namespace RaftKv.Tests.Support;
 
 /// <summary>
-/// Runs a property over seeds that count up from 1 and names the seed that failed. <see cref="Seeds.QuickRounds"/> decides how many.
+/// Runs a property over consecutive seeds and names the seed that failed. <see cref="Seeds.QuickRounds"/> decides how many.
 /// <c>RAFTKV_SEED</c> runs one seed alone.
 /// </summary>
 internal static class Rounds
@@ -18,8 +18,8 @@ internal static class Rounds
     public static async Task RunAsync(int rounds, Func<SplittableRandom, Task> property)
     {
         bool one = ulong.TryParse(Environment.GetEnvironmentVariable("RAFTKV_SEED"), out ulong only);
-        ulong first = one ? only : 1;
-        ulong last = one ? only : (ulong)Seeds.QuickRounds(rounds);
+        ulong first = one ? only : Seeds.First;
+        ulong last = one ? only : first - 1 + (ulong)Seeds.QuickRounds(rounds);
         for (ulong seed = first; seed <= last; seed++)
         {
             try
