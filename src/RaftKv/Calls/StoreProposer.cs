@@ -190,9 +190,10 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
             return;
         await node.ReadBarrierAsync(cancellationToken).InPlace();
         long start = node.Time.GetTimestamp();
+        (TimeSpan waited, long applied) = (TimeSpan.Zero, node.Status.Applied.Value);
         while (format > node.Status.ActiveFormat.Machine)
         {
-            if (_hasWaited || node.Time.GetElapsedTime(start) > _formatTime)
+            if (_hasWaited || waited > _formatTime || node.Time.GetElapsedTime(start) > _formatTime + requestTimeout)
             {
                 _hasWaited = true;
                 string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
@@ -203,6 +204,11 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
             // If the node has stopped, the barrier throws the reason.
             if (node.Stopped.IsCompleted)
                 await node.ReadBarrierAsync(cancellationToken).InPlace();
+            // Count only time in which the format could have become active: neither a stall of the process, nor the wait for a slow flush.
+            RaftNodeStatus status = node.Status;
+            if (status.Applied.Value > applied || status.Applied == status.Raft.Last.Index)
+                waited += _formatPause;
+            applied = status.Applied.Value;
         }
     }
 
