@@ -62,6 +62,18 @@ public sealed class MemoryPoolTests
         Assert.Equal((0, 50, "etcdserver: too many requests"), (stalled.Bytes, working.Bytes, refused.Status.Detail));
     }
 
+    [Fact]
+    public async Task A_waiter_whose_timer_fires_after_its_timeout_gets_the_memory_of_the_call_that_it_aborts()
+    {
+        Reservation stalled = _pool.TryReserve(100)!;
+        stalled.AwaitClient(stalled.Dispose);
+        Task<Reservation> waiting = Reserve(50);
+
+        _time.Advance(2 * Patience);
+
+        Assert.Equal((50, 50), ((await waiting).Bytes, _pool.BytesUsed));
+    }
+
     private Task<Reservation> Reserve(long bytes) => _pool.ReserveAsync(bytes, Patience, default).AsTask();
 
     private async Task PassTimeAsync(Task waiting)

@@ -64,10 +64,11 @@ internal sealed class MemoryPool(long bytesMax, int waitingMax, TimeProvider tim
             await ((Task)granted).WaitAsync(LookPause, time, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             lock (_lock)
             {
-                if (waiter.List is null)
-                    break;
                 if (waiter == _waiting.First)
                     AbortStalled();
+                // An aborted call may release its memory synchronously, which grants this waiter.
+                if (waiter.List is null)
+                    break;
                 if (!cancellationToken.IsCancellationRequested && time.GetElapsedTime(start) < patience)
                     continue;
                 _waiting.Remove(waiter);
