@@ -91,7 +91,9 @@ public sealed class EtcdConnection : IDisposable
         catch (Exception e) when (e is RaftKvException or InvalidRequestException or InvalidDataException)
         {
             RpcException? refusal = e.InnerException as RpcException;
-            throw new IOException($"{Url} responded: {refusal?.Status.Detail ?? e.Message}", refusal ?? e);
+            // A call that timed out has a status without a text.
+            string message = refusal is { Status.Detail: "" } ? e.Message : $"{Url} responded: {refusal?.Status.Detail ?? e.Message}";
+            throw new IOException(message, refusal ?? e);
         }
     }
 }
