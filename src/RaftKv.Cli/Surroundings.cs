@@ -9,6 +9,9 @@ namespace RaftKv.Cli;
 /// <param name="Stop">Stops the command, as a signal does.</param>
 public sealed record Surroundings(TextWriter Output, TextWriter Errors, IDictionary Variables, CancellationToken Stop)
 {
+    /// <summary>Replaces a server's request timeout in tests. As in etcd, no flag sets it apart from the election timeout.</summary>
+    internal TimeSpan? ServerRequestTimeout { get; init; }
+
     /// <summary>Returns the environment of the current process.</summary>
     public static Surroundings OfProcess() =>
         new(StandardStreams.Output, StandardStreams.Errors, Environment.GetEnvironmentVariables(), CancellationToken.None);

@@ -56,14 +56,14 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
     {
     }
 
-    /// <summary>Creates a client with a custom network, scheduler or meter. Null selects the real one.</summary>
-    internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, Scheduler? scheduler, ClientMetrics? metrics)
+    /// <summary>Creates a client with a custom network, scheduler (or only a clock) or meter. Null selects the real one.</summary>
+    internal RaftKvClient(RaftKvClientOptions options, ChannelFactory? channels, TimeProvider? scheduler, ClientMetrics? metrics)
     {
         ArgumentNullException.ThrowIfNull(options);
         RaftKvClientOptions read = ConnectionText.Resolve(options);
         ILogger log = (ILogger?)read.LoggerFactory?.CreateLogger<RaftKvClient>() ?? NullLogger.Instance;
         TimeProvider time = scheduler ?? TimeProvider.System;
-        _leaseTime = (TimeProvider?)scheduler ?? Node.ContinuousClock.Instance;
+        _leaseTime = scheduler ?? Node.ContinuousClock.Instance;
         _connections = new ConnectionSet(read.Check(), read, channels ?? ((address, closed) => new HttpChannel(address, read, closed)), time, log);
         _metrics = metrics ?? new ClientMetrics();
         _login = new Login(read.User, read.Password, read.CertificateFile is not null, Scheduler.Of(time));

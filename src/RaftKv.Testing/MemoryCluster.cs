@@ -18,13 +18,14 @@ public sealed class MemoryCluster : IAsyncDisposable
     private readonly MemoryDirectory[] _directories;
     private readonly KeyValueStore[] _stores;
     private readonly TimeProvider? _leaseTime;
+    private readonly TimeSpan _requestTimeout;
 
-    private MemoryCluster(int members, TimeProvider? leaseTime)
+    private MemoryCluster(int members, TimeProvider? leaseTime, TimeSpan requestTimeout)
     {
         _addresses = Enumerable.Range(1, members).Select(static number => new NodeId(number)).ToDictionary(static id => id, MemoryNetwork.AddressOf);
         _directories = [.. _addresses.Select(static _ => new MemoryDirectory())];
         _stores = new KeyValueStore[members];
-        _leaseTime = leaseTime;
+        (_leaseTime, _requestTimeout) = (leaseTime, requestTimeout);
     }
 
     /// <summary>The current store of each member. A stopped store rejects all requests.</summary>
@@ -36,11 +37,15 @@ public sealed class MemoryCluster : IAsyncDisposable
     /// The clock for the expiry of leases and locks (<see cref="KeyValueStoreOptions.LeaseTimeProvider"/>). Default null, for the system clock.
     /// </param>
     /// <param name="cancellationToken">Cancels the start.</param>
-    public static async Task<MemoryCluster> StartAsync(int members = 3, TimeProvider? leaseTime = null, CancellationToken cancellationToken = default)
+    public static Task<MemoryCluster> StartAsync(int members = 3, TimeProvider? leaseTime = null, CancellationToken cancellationToken = default) =>
+        StartAsync(members, leaseTime, new KeyValueStoreOptions().RequestTimeout, cancellationToken);
+
+    internal static async Task<MemoryCluster> StartAsync(
+        int members, TimeProvider? leaseTime, TimeSpan requestTimeout, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(members, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(members, 9);
-        MemoryCluster cluster = new(members, leaseTime);
+        MemoryCluster cluster = new(members, leaseTime, requestTimeout);
         try
         {
             for (int at = 0; at < members; at++)
@@ -157,6 +162,7 @@ public sealed class MemoryCluster : IAsyncDisposable
             OpenTransport = setup => _network.Open(setup.NodeId, setup.Receiver, setup.Snapshots),
             TickInterval = Tick,
             LeaseTimeProvider = _leaseTime,
+            RequestTimeout = _requestTimeout,
         };
         return _stores[at] = await KeyValueStore.OpenAsync(options, cancellationToken).ConfigureAwait(false);
     }

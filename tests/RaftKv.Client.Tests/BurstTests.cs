@@ -13,7 +13,7 @@ public sealed class BurstTests(Homes homes)
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task Callers_get_a_lock_in_order_and_only_a_few_have_a_key_at_once(Home home)
     {
-        await using RaftKvClient client = new($"{await homes.AddressAsync(home)}");
+        await using RaftKvClient client = TestClient.Connect($"{await homes.AddressAsync(home)}");
         LockOptions options = new() { TimeToLive = Homes.LeaseTime };
         List<int> served = [];
 
@@ -30,7 +30,7 @@ public sealed class BurstTests(Homes homes)
     [Theory, MemberData(nameof(Homes.Remote), MemberType = typeof(Homes))]
     public async Task Participants_of_a_barrier_that_share_leases_all_pass(Home home)
     {
-        await using RaftKvClient client = new($"{await homes.AddressAsync(home)}");
+        await using RaftKvClient client = TestClient.Connect($"{await homes.AddressAsync(home)}");
         WaitOptions options = new() { TimeToLive = Homes.LeaseTime };
 
         Task waiting = Task.WhenAll(Enumerable.Range(0, 149).Select(_ => client.Barriers.SignalAndWaitAsync("crowd", 150, options).AsTask()));
@@ -45,7 +45,7 @@ public sealed class BurstTests(Homes homes)
     [Fact]
     public async Task Only_a_few_election_candidates_or_semaphore_callers_have_a_key_at_once()
     {
-        await using RaftKvClient client = new($"{await homes.AddressAsync(Home.Server)}");
+        await using RaftKvClient client = TestClient.Connect($"{await homes.AddressAsync(Home.Server)}");
         WaitOptions options = new() { TimeToLive = Homes.LeaseTime };
 
         await Task.WhenAll(Enumerable.Range(0, 100).Select(async caller =>
@@ -66,7 +66,7 @@ public sealed class BurstTests(Homes homes)
     [Fact]
     public async Task A_renewal_shares_its_connection_with_no_other_request()
     {
-        RaftKvClientOptions options = new() { EndPoints = $"{await homes.AddressAsync(Home.Server)}" };
+        RaftKvClientOptions options = TestClient.Options($"{await homes.AddressAsync(Home.Server)}");
         List<RecordingChannel> channels = [];
         await using RaftKvClient client = new(options, Open, scheduler: null, metrics: null);
         long lease = (await client.Leases.GrantAsync(Homes.LeaseTime)).Id;

@@ -2,6 +2,7 @@ using System.Net;
 using RaftKv.Client.Settings;
 using RaftKv.Client.Tests.Support;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Testing.Network;
 using RaftKv.Watch;
 
@@ -26,7 +27,7 @@ public sealed class FailureTests(Homes homes)
     public async Task Requests_succeed_when_one_of_the_endpoints_is_down(Home home)
     {
         Uri live = await homes.AddressAsync(home);
-        await using RaftKvClient client = new($"127.0.0.1:{TestServer.FreePort()},{live.Authority}");
+        await using RaftKvClient client = TestClient.Connect($"127.0.0.1:{TestServer.FreePort()},{live.Authority}");
         for (int i = 0; i < 10; i++)
             Assert.Equal(i + 1, await client.Counters.AddAsync("dead"));
     }
@@ -36,13 +37,19 @@ public sealed class FailureTests(Homes homes)
     {
         Uri live = await homes.AddressAsync(home);
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, live.Port), seed: 1);
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{proxy.EndPoint}", RequestTimeout = Short });
+        IKeyValueStore direct = await homes.OpenAsync(home);
+        ManualTime time = new();
+        await using RaftKvClient client = TestClient.Connect($"{proxy.EndPoint}", time);
         await client.PutAsync("lost", "1");
         proxy.Faults = new ProxyFaults { StallsBack = true };
 
-        RaftKvException lost = await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("lost", "2"));
+        Task writing = client.PutAsync("lost", "2").AsTask();
+        await Until.True(async () => (await direct.GetAsync("lost"))!.ValueText == "2", "the write is applied");
+        time.Advance(Until.Patience);
+
+        RaftKvException lost = await Assert.ThrowsAsync<RaftKvException>(() => writing.WaitAsync(Until.Patience));
         Assert.Equal((WriteOutcome.Unknown, RaftKvError.Timeout), (lost.Outcome, lost.Error));
-        await using RaftKvClient both = new(new RaftKvClientOptions { EndPoints = $"{proxy.EndPoint},{live.Authority}", RequestTimeout = Short * 4 });
+        await using RaftKvClient both = TestClient.Connect($"{proxy.EndPoint},{live.Authority}", static options => options.ConnectTimeout = Short);
         for (int i = 0; i < 4; i++)
             Assert.Equal("2", (await both.GetAsync("lost"))!.ValueText);
     }
@@ -53,8 +60,8 @@ public sealed class FailureTests(Homes homes)
         // With the default of ten minutes between reports to each watch.
         await using TestServer server = await TestServer.StartAsync();
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, server.Port), seed: 1);
-        await using RaftKvClient direct = new(server.Url);
-        await using RaftKvClient client = new($"{proxy.EndPoint}");
+        await using RaftKvClient direct = TestClient.Connect(server.Url);
+        await using RaftKvClient client = TestClient.Connect($"{proxy.EndPoint}");
         using CancellationTokenSource patience = new(TimeSpan.FromMinutes(1));
         long first = (await direct.PutAsync("quiet", "1")).Revision;
         await using IAsyncEnumerator<WatchBatch> quiet =
@@ -80,7 +87,7 @@ public sealed class FailureTests(Homes homes)
         IKeyValueStore store = await homes.OpenAsync(home);
         Uri live = await homes.AddressAsync(home);
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, live.Port), seed: 1);
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{proxy.EndPoint}", WatchBufferBytes = 1 });
+        await using RaftKvClient client = TestClient.Connect($"{proxy.EndPoint}", static options => options.WatchBufferBytes = 1);
         long first = (await store.PutAsync("outlive", "0")).Revision;
         for (int i = 1; i < 20; i++)
             await store.PutAsync("outlive", $"{i}");
@@ -103,7 +110,7 @@ public sealed class FailureTests(Homes homes)
     public async Task A_response_over_the_size_limit_fails_the_call_and_reports_the_write_as_applied(Home home)
     {
         Uri live = await homes.AddressAsync(home);
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = live.Authority, AnswerBytesMax = 1000 });
+        await using RaftKvClient client = TestClient.Connect(live.Authority, static options => options.AnswerBytesMax = 1000);
         await client.PutAsync("big", new string('x', 2000));
         RaftKvException read = await Assert.ThrowsAsync<RaftKvException>(async () => await client.GetAsync("big"));
         Assert.Equal((RaftKvError.AnswerTooLarge, WriteOutcome.NotApplied), (read.Error, read.Outcome));
@@ -117,7 +124,7 @@ public sealed class FailureTests(Homes homes)
     public async Task A_disposed_client_ends_its_watches_and_rejects_requests()
     {
         Uri live = await homes.AddressAsync(Home.Server);
-        RaftKvClient client = new(live.Authority);
+        RaftKvClient client = TestClient.Connect(live.Authority);
         await using IAsyncEnumerator<WatchBatch> watch = client.WatchAsync(KeyRange.Single("closed")).GetAsyncEnumerator();
         ValueTask<bool> next = watch.MoveNextAsync();
         await client.PutAsync("closed", "1");

@@ -7,6 +7,8 @@ namespace RaftKv.Client.Tests;
 /// <summary>Leases, and what is built on them, wherever the store is.</summary>
 public sealed class LeaseTests(Homes homes)
 {
+    private static readonly Coordination.LockOptions LongLease = new() { TimeToLive = Homes.LeaseTime };
+
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task Revoking_a_lease_deletes_its_keys(Home home)
     {
@@ -37,7 +39,7 @@ public sealed class LeaseTests(Homes homes)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         long last;
-        await using (Coordination.LockHandle first = await store.Locks.AcquireAsync("lock"))
+        await using (Coordination.LockHandle first = await store.Locks.AcquireAsync("lock", LongLease))
         {
             last = first.FencingToken;
             Assert.Null(await store.Locks.TryAcquireAsync("lock"));
@@ -46,7 +48,7 @@ public sealed class LeaseTests(Homes homes)
         int holders = 0;
         await Task.WhenAll(Enumerable.Range(0, 5).Select(async _ =>
         {
-            await using Coordination.LockHandle next = await store.Locks.AcquireAsync("lock");
+            await using Coordination.LockHandle next = await store.Locks.AcquireAsync("lock", LongLease);
             Assert.Equal(1, Interlocked.Increment(ref holders));
             Assert.True(next.FencingToken > last && next.IsHeld);
             last = next.FencingToken;
@@ -61,7 +63,7 @@ public sealed class LeaseTests(Homes homes)
         List<string> turns = [];
         await Task.WhenAll(new[] { "one", "two" }.Select(async name =>
         {
-            await foreach (Coordination.Leadership _ in store.Elections.LeadAsync("chair", Encoding.UTF8.GetBytes(name)))
+            await foreach (Coordination.Leadership _ in store.Elections.LeadAsync("chair", Encoding.UTF8.GetBytes(name), LongLease))
             {
                 Assert.Equal(name, Encoding.UTF8.GetString((await store.Elections.GetLeaderAsync("chair"))!.Value.Span));
                 turns.Add(name);

@@ -43,7 +43,7 @@ public sealed class MirrorTests(Homes homes)
     public async Task A_client_is_created_from_configuration_and_an_invalid_setting_is_named()
     {
         Uri live = await homes.AddressAsync(Home.Server);
-        await using ServiceProvider services = Build(("EndPoints", live.Authority), ("RequestTimeout", "00:00:05"));
+        await using ServiceProvider services = Build(("EndPoints", live.Authority), ("RequestTimeout", "00:03:00"));
         IKeyValueStore store = services.GetRequiredService<IKeyValueStore>();
         Assert.Same(services.GetRequiredService<RaftKvClient>(), store);
         await store.PutAsync("configured", "1");

@@ -31,7 +31,7 @@ public sealed class OutcomeTests(Homes homes)
         string text, RaftKvError error, WriteOutcome outcome)
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(_ => Task.FromResult(new Status(StatusCode.ResourceExhausted, text)));
-        await using RaftKvClient client = new(server.Address);
+        await using RaftKvClient client = TestClient.Connect(server.Address);
         RaftKvException failed = await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("a", "1"));
         Assert.Equal((error, outcome), (failed.Error, failed.Outcome));
         Assert.Equal(outcome == WriteOutcome.Unknown, failed.Message.EndsWith(". The write may have happened.", StringComparison.Ordinal));
@@ -43,7 +43,7 @@ public sealed class OutcomeTests(Homes homes)
     {
         await (await homes.OpenAsync(home)).PutAsync("refused/large", new string('x', 200_000));
         Uri address = await homes.AddressAsync(home);
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = address.Authority, AnswerBytesMax = 100_000 });
+        await using RaftKvClient client = TestClient.Connect(address.Authority, static options => options.AnswerBytesMax = 100_000);
         Transaction swap = Transaction.When(Compare.Version("refused/large").Equal(0))
             .Then(Operation.Put("refused/large", "")).Else(Operation.Get("refused/large"));
 
@@ -59,7 +59,7 @@ public sealed class OutcomeTests(Homes homes)
         using DeafPort deaf = new();
         using TcpListener frozen = new(IPAddress.Loopback, 0);
         frozen.Start();
-        await using RaftKvClient client = new($"{deaf.Address},{frozen.LocalEndpoint},{live.Authority}");
+        await using RaftKvClient client = TestClient.Connect($"{deaf.Address},{frozen.LocalEndpoint},{live.Authority}");
         for (int i = 0; i < 20; i++)
             await client.PutAsync("passed", $"{i}");
         Assert.Equal(20, (await client.GetAsync("passed"))!.Version);

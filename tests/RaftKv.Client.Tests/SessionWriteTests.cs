@@ -58,7 +58,7 @@ public sealed class SessionWriteTests(Homes homes)
     {
         IKeyValueStore direct = await homes.OpenAsync(Home.Server);
 
-        int attempts = await LoseResponseOfNextEntryAsync("once/read", async (client, stall) =>
+        int attempts = await LoseResponseOfNextTxnAsync("once/read", async (client, stall) =>
         {
             int attempt = 0;
             return await client.TransactAsync(async transaction =>
@@ -87,8 +87,8 @@ public sealed class SessionWriteTests(Homes homes)
                 .Then(Operation.Get(key), Operation.Put(key, "new")).Else(Operation.Get(key)));
         };
 
-        TransactionResult refused = await LoseResponseOfNextEntryAsync("once/else", Swap("once/else", 7));
-        RaftKvException written = await Assert.ThrowsAsync<RaftKvException>(() => LoseResponseOfNextEntryAsync("once/then", Swap("once/then", 1)));
+        TransactionResult refused = await LoseResponseOfNextTxnAsync("once/else", Swap("once/else", 7));
+        RaftKvException written = await Assert.ThrowsAsync<RaftKvException>(() => LoseResponseOfNextTxnAsync("once/then", Swap("once/then", 1)));
 
         Assert.False(refused.Succeeded);
         Assert.Equal((WriteOutcome.Applied, 2), (written.Outcome, (await (await homes.OpenAsync(Home.Server)).GetAsync("once/then"))!.Version));
@@ -110,7 +110,7 @@ public sealed class SessionWriteTests(Homes homes)
             },
         };
 
-        await using QueueItem? item = await store.Queues.TakeAsync("once/queue");
+        await using QueueItem? item = await store.Queues.TakeAsync("once/queue", new WaitOptions { TimeToLive = Homes.LeaseTime });
 
         Assert.Equal(1, sinceClaim);
         Assert.Equal(2000, item!.Value.Length);
@@ -171,26 +171,22 @@ public sealed class SessionWriteTests(Homes homes)
     public async Task Writes_share_one_stream_and_appear_in_the_metrics_as_individual_calls()
     {
         await using TestServer server = await TestServer.StartAsync();
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = server.Url, RequestTimeout = Until.Patience });
+        await using RaftKvClient client = TestClient.Connect(server.Url);
 
         await Task.WhenAll(Enumerable.Range(0, 5000).Select(i => client.PutAsync($"many/{i}", "v").AsTask()));
         await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("many", "v", new PutOptions { Lease = 7 }));
 
-        using HttpClient http = new();
-        string[] lines = (await http.GetStringAsync(new Uri($"{server.Url}/metrics"))).Split('\n');
-        double Count(string name, params string[] labels) => lines
-            .Where(line => line.StartsWith(name, StringComparison.Ordinal) && labels.All(label => line.Contains(label, StringComparison.Ordinal)))
-            .Sum(static line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
-        Assert.Equal(1, Count("grpc_server_started_total", "\"Stream\"", "raftkvpb.Writes"));
-        Assert.Equal(5000, Count("grpc_server_handled_total", "\"Put\"", "\"OK\""));
-        Assert.Equal(1, Count("grpc_server_handled_total", "\"Put\"", "\"NotFound\""));
+        Uri address = new(server.Url);
+        Assert.Equal(1, await ReadMetricAsync(address, "grpc_server_started_total", "\"Stream\"", "raftkvpb.Writes"));
+        Assert.Equal(5000, await ReadMetricAsync(address, "grpc_server_handled_total", "\"Put\"", "\"OK\""));
+        Assert.Equal(1, await ReadMetricAsync(address, "grpc_server_handled_total", "\"Put\"", "\"NotFound\""));
     }
 
     [Fact]
     public async Task Permissions_are_checked_for_each_write_of_a_stream()
     {
         await using TestServer server = await TestServer.StartAsync("--bcrypt-cost=4");
-        await using RaftKvClient root = new(new RaftKvClientOptions { EndPoints = server.Url, User = "root", Password = "r" });
+        await using RaftKvClient root = TestClient.Connect(server.Url, static options => (options.User, options.Password) = ("root", "r"));
         using GrpcChannel channel = GrpcChannel.ForAddress(server.Url);
         Auth.AuthClient auth = new(channel);
         foreach (string name in (string[])["root", "clerk"])
@@ -201,7 +197,7 @@ public sealed class SessionWriteTests(Homes homes)
         }
         Permission own = new() { PermType = Permission.Types.Type.Write, Key = ByteString.CopyFromUtf8("own") };
         await auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "clerk", Perm = own });
-        await using RaftKvClient clerk = new(new RaftKvClientOptions { EndPoints = server.Url, User = "clerk", Password = "c" });
+        await using RaftKvClient clerk = TestClient.Connect(server.Url, static options => (options.User, options.Password) = ("clerk", "c"));
         await clerk.PutAsync("foreign", "before users count");
         await auth.AuthEnableAsync(new AuthEnableRequest());
 
@@ -240,6 +236,14 @@ public sealed class SessionWriteTests(Homes homes)
         Assert.Null(await (await homes.OpenAsync(Home.Server)).GetAsync("once/never"));
     }
 
+    private static async Task<double> ReadMetricAsync(Uri server, string name, params string[] labels)
+    {
+        using HttpClient http = new();
+        return (await http.GetStringAsync(new Uri(server, "/metrics"))).Split('\n')
+            .Where(line => line.StartsWith(name, StringComparison.Ordinal) && labels.All(label => line.Contains(label, StringComparison.Ordinal)))
+            .Sum(static line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
+    }
+
     private async Task ForgetSessionsAsync()
     {
         using GrpcChannel channel = GrpcChannel.ForAddress(await homes.AddressAsync(Home.Server));
@@ -247,33 +251,28 @@ public sealed class SessionWriteTests(Homes homes)
         await Task.WhenAll(Enumerable.Range(0, SessionsMax).Select(_ => writes.OpenSessionAsync(new OpenSessionRequest()).ResponseAsync));
     }
 
-    // Puts 2,000 bytes under the key. Once the write has called the function that it is given, the response to the next log entry is lost.
-    private async Task<T> LoseResponseOfNextEntryAsync<T>(string key, Func<RaftKvClient, Func<Task>, Task<T>> write)
+    // Puts 2,000 bytes under the key. Once the write has called the function that it is given, the response to the next transaction is lost.
+    private async Task<T> LoseResponseOfNextTxnAsync<T>(string key, Func<RaftKvClient, Func<Task>, Task<T>> write)
     {
         Uri address = await homes.AddressAsync(Home.Server);
-        using GrpcChannel channel = GrpcChannel.ForAddress(address);
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, address.Port), seed: 1);
-        await using RaftKvClient client = new(new RaftKvClientOptions
-        {
-            EndPoints = $"{proxy.EndPoint}",
-            RequestTimeout = Until.Patience,
-            KeepAliveInterval = Until.Patience,
-        });
+        await using RaftKvClient client = TestClient.Connect($"{proxy.EndPoint}");
         await client.PutAsync(key, new string('x', 2000));
-        TaskCompletionSource<ulong> stalled = new();
+        TaskCompletionSource<double> stalled = new();
         Task<T> writing = write(client, async () =>
         {
-            ulong before = await AppliedAsync();
+            double before = await AppliedAsync();
             proxy.Faults = new ProxyFaults { StallsBack = true };
             stalled.SetResult(before);
         });
-        ulong last = await stalled.Task.WaitAsync(Until.Patience);
+        double last = await stalled.Task.WaitAsync(Until.Patience);
         await Until.True(async () => await AppliedAsync() > last, "the write is applied");
         proxy.Break();
         proxy.Faults = ProxyFaults.None;
         return await writing;
 
-        async Task<ulong> AppliedAsync() => (await new Maintenance.MaintenanceClient(channel).StatusAsync(new StatusRequest())).RaftAppliedIndex;
+        // The applied index would also count the entries that the server writes for its leases.
+        Task<double> AppliedAsync() => ReadMetricAsync(address, "grpc_server_handled_total", "\"Txn\"");
     }
 
     // Puts 2,000 bytes under the key. Then the write is applied while no answer passes, and the connection breaks.
@@ -282,12 +281,7 @@ public sealed class SessionWriteTests(Homes homes)
         IKeyValueStore direct = await homes.OpenAsync(Home.Server);
         await direct.PutAsync("once/direct", "");
         await using FaultProxy proxy = new(new IPEndPoint(IPAddress.Loopback, (await homes.AddressAsync(Home.Server)).Port), seed: 1);
-        await using RaftKvClient client = new(new RaftKvClientOptions
-        {
-            EndPoints = $"{proxy.EndPoint}",
-            RequestTimeout = Until.Patience,
-            KeepAliveInterval = Until.Patience,
-        });
+        await using RaftKvClient client = TestClient.Connect($"{proxy.EndPoint}");
         long before = (await client.PutAsync(key, new string('x', 2000))).Revision;
         proxy.Faults = new ProxyFaults { StallsBack = true };
         Task<T> writing = write(client).AsTask();

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Tests.Support;
+using RaftKv.Node.Tests.Support;
 
 namespace RaftKv.Client.Tests;
 
@@ -17,7 +18,7 @@ public sealed class SharedReadTests
     public async Task Reads_that_arrive_while_others_are_in_flight_are_batched()
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(AnswerLaterAsync);
-        await using RaftKvClient client = new(server.Address);
+        await using RaftKvClient client = TestClient.Connect(server.Address, new ManualTime());
         Task<KeyValue?>[] reads = ReadAll(client);
         _answers.SetResult();
         Assert.Equal(Keys, (await Task.WhenAll(reads)).Select(static pair => pair!.ValueText));
@@ -41,7 +42,7 @@ public sealed class SharedReadTests
             await _answers.Task;
             return keys.Contains(wrong) ? new Status(code, reason) : Status.DefaultSuccess;
         });
-        await using RaftKvClient client = new(server.Address);
+        await using RaftKvClient client = TestClient.Connect(server.Address);
         Task<KeyValue?>[] reads = ReadAll(client);
         _answers.SetResult();
         Assert.Equal(Keys[..^1], (await Task.WhenAll(reads[..^1])).Select(static pair => pair!.ValueText));
@@ -59,7 +60,7 @@ public sealed class SharedReadTests
                 ? new Status(StatusCode.InvalidArgument, "etcdserver: too many operations in txn request")
                 : Status.DefaultSuccess;
         });
-        await using RaftKvClient client = new(server.Address);
+        await using RaftKvClient client = TestClient.Connect(server.Address, new ManualTime());
         for (int round = 0; round < 10; round++)
         {
             server.Requests.Clear();
@@ -75,7 +76,7 @@ public sealed class SharedReadTests
     public async Task Cancelling_one_read_does_not_cancel_the_other_reads_of_its_batch()
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(AnswerLaterAsync);
-        await using RaftKvClient client = new(server.Address);
+        await using RaftKvClient client = TestClient.Connect(server.Address, new ManualTime());
         using CancellationTokenSource enough = new();
         Task<KeyValue?> alone = client.GetAsync("alone", cancellationToken: enough.Token).AsTask();
         Task<KeyValue?>[] reads = ReadAll(client);
@@ -92,17 +93,17 @@ public sealed class SharedReadTests
     {
         await using ScriptedKeys server = await ScriptedKeys.StartAsync(
             keys => keys.Contains("stuck") ? AnswerLaterAsync(keys) : Task.FromResult(Status.DefaultSuccess));
-        await using RaftKvClient client = new(server.Address);
+        ManualTime time = new();
+        await using RaftKvClient client = TestClient.Connect(server.Address, time);
         Task<KeyValue?>[] stuck = [.. Enumerable.Range(0, SharedReads.RequestsMax).Select(_ => client.GetAsync("stuck").AsTask())];
-        List<Task<KeyValue?>> others = [client.GetAsync("first").AsTask()];
-        while (!others[0].IsCompleted)
-        {
-            others.Add(client.GetAsync("next").AsTask());
-            await client.GetAsync("any", new ReadOptions { Serializable = true });
-        }
+        Task<KeyValue?> first = client.GetAsync("first").AsTask();
+
+        time.Advance(TimeSpan.FromSeconds(1));
+        await Task.WhenAll(first, client.GetAsync("next").AsTask()).WaitAsync(Until.Patience);
+
         Assert.DoesNotContain(stuck, static read => read.IsCompleted);
         _answers.SetResult();
-        await Task.WhenAll([.. stuck, .. others]);
+        await Task.WhenAll(stuck);
     }
 
     private static Task<KeyValue?>[] ReadAll(RaftKvClient client) => [.. Keys.Select(key => client.GetAsync(key).AsTask())];

@@ -18,10 +18,11 @@ public sealed class QueueTests
             add: static store => store.AddQueueMetrics("shop/mails").AddQueueMetrics("secret")
                 .Services.AddSingleton(new ConfidentialPrefix("secret/")));
         await Until.True(async () => await host.Store.CountAsync(KeyRange.Prefix("raftkv/queues/")) == 2, "both queues are registered");
+        TakeOptions once = new() { AttemptsMax = 1, TimeToLive = TimeSpan.FromHours(1) };
         foreach (string value in (string[])["a", "b"])
         {
             await host.Store.Queues.EnqueueAsync("shop/mails", KeyRange.Bytes(value));
-            await (await host.Store.Queues.TakeAsync("shop/mails", new TakeOptions { AttemptsMax = 1 }))!.AbandonAsync(reason: "No route.");
+            await (await host.Store.Queues.TakeAsync("shop/mails", once))!.AbandonAsync(reason: "No route.");
         }
 
         JsonArray letters = (await host.GetAsync("api/queue?name=shop%2Fmails"))["letters"]!.AsArray();

@@ -87,7 +87,7 @@ public sealed class SecretsTests : IAsyncDisposable
     public async Task No_etcd_API_call_reveals_confidential_keys_to_an_unauthenticated_client()
     {
         await StartAsync(static app => app.MapEtcdApi());
-        await using RaftKvClient client = new($"http://{_address}");
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{_address}", RequestTimeout = TimeSpan.FromMinutes(1) });
         long lease = (await Store.GetAsync(Session))!.Lease;
         Transaction guess = Transaction.When(Compare.Value(Session).Equal("s3cret"));
         Func<Task>[] routes =

@@ -15,6 +15,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -28,7 +29,8 @@ public sealed class ApplicationUrlsTests : IAsyncLifetime
     private readonly int _etcd = TestServer.FreePort();
     private KeyValueStore _store = null!;
 
-    public async ValueTask InitializeAsync() => _store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = _folder.Path });
+    public async ValueTask InitializeAsync() =>
+        _store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = _folder.Path, RequestTimeout = Until.Patience });
 
     [Theory]
     [InlineData("127.0.0.1")]

@@ -140,6 +140,7 @@ public sealed class OfflineToolTests : IDisposable
             DataDirectory = Named("one"),
             ClusterId = "alone",
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
+            RequestTimeout = TimeSpan.FromMinutes(1),
         });
         Assert.Equal(Bumped + 1, (await store.PutAsync("c", "")).Revision);
     }

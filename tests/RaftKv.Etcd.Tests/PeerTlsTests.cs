@@ -60,9 +60,15 @@ public sealed class PeerTlsTests
         ]);
         static async Task<byte> FirstByteAsync(TcpListener listener)
         {
-            using Socket dialed = await listener.AcceptSocketAsync().WaitAsync(Until.Patience);
             byte[] first = new byte[1];
-            await dialed.ReceiveAsync(first);
+            // A member that stalls beyond its handshake timeout closes the connection without sending anything.
+            await Until.True(
+                async () =>
+                {
+                    using Socket dialed = await listener.AcceptSocketAsync().WaitAsync(Until.Patience);
+                    return await dialed.ReceiveAsync(first) == 1;
+                },
+                "the member sends a byte");
             return first[0];
         }
 

@@ -1,5 +1,6 @@
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.EtcdSamples;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Released.Tests;
 using RaftKv.Tests.Support;
 
@@ -72,10 +73,9 @@ public sealed class TakeoverClusterTests
         await using TestServer b = servers[1];
         string line = (await Etcdctl.RunAsync(a, "member list")).Split('\n').Single(member => member.EndsWith("true", StringComparison.Ordinal));
         Assert.Contains(" b,", line, StringComparison.Ordinal);
-        string answer = "";
-        for (int i = 0; i < 100 && !answer.Contains("promoted", StringComparison.Ordinal); i++)
-            answer = await Etcdctl.RunAsync(a, $"member promote {line.Split(',')[0]}");
-        Assert.Contains("promoted", answer, StringComparison.Ordinal);
+        await Until.True(
+            async () => (await Etcdctl.RunAsync(a, $"member promote {line.Split(',')[0]}")).Contains("promoted", StringComparison.Ordinal),
+            "the learner has caught up and is promoted");
         Assert.Equal("k\nv\n", await Etcdctl.RunAsync(b, "get k"));
     }
 

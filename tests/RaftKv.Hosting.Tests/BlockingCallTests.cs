@@ -19,6 +19,7 @@ public sealed class BlockingCallTests
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder =>
         {
+            TestHost.FreezeLeases(builder);
             builder.AddRaftKv().AddDistributedLocks().AddDistributedCache();
             builder.Services.AddDataProtection().PersistKeysToRaftKv();
         });

@@ -138,7 +138,7 @@ public sealed class CacheTests
     [Fact]
     public async Task HybridCache_serves_a_stale_local_copy_unless_its_local_cache_is_disabled()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         await using ServiceProvider here = Instance(), there = Instance();
         HybridCache cache = here.GetRequiredService<HybridCache>();
         await there.GetRequiredService<HybridCache>().SetAsync("title", "old");
@@ -180,7 +180,7 @@ public sealed class CacheTests
     [Fact]
     public async Task An_entry_in_use_never_expires_early_and_is_rewritten_at_most_ten_times_in_its_period()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         ShiftedTime time = new();
         StoreCache cache = new(store, "cache/", time);
         await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(100) });
@@ -199,7 +199,7 @@ public sealed class CacheTests
     [Fact]
     public async Task Recording_a_use_does_not_bring_a_removed_entry_back()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         (ShiftedTime time, Interposed slow) = (new(), new(store));
         StoreCache cache = new(slow, "cache/", time);
         await cache.SetAsync("k", Value, new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(1) });
@@ -214,7 +214,7 @@ public sealed class CacheTests
     [Fact]
     public async Task An_entry_of_format_1_is_served_and_stays_readable_by_the_older_release()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         // No absolute expiration, and a sliding one of 3,600,000 ms.
         byte[] released = [.. Convert.FromHexString("01" + "0000000000000000" + "80EE360000000000"), .. Value];
         long lease = (await store.Leases.GrantAsync(TimeSpan.FromHours(1))).Id;
@@ -230,7 +230,7 @@ public sealed class CacheTests
     [Fact]
     public async Task The_cache_needs_no_service_but_the_store()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         await using ServiceProvider services =
             new RaftKvBuilder(new ServiceCollection().AddSingleton<IKeyValueStore>(store)).AddDistributedCache().Services.BuildServiceProvider();
 

@@ -45,7 +45,7 @@ public sealed class EtcdApiTests
     [InlineData(true, true)]
     public async Task Removed_cache_entries_leave_the_history_over_a_client_and_through_a_decorator(bool isRemote, bool isDecorated)
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         IPEndPoint address = FreePorts.Pick(1)[0];
         WebApplicationBuilder builder = WebApplication.CreateBuilder();
         builder.Logging.ClearProviders();

@@ -14,7 +14,7 @@ public sealed class GenericLeaderServiceTests
     public async Task Two_versions_of_a_generic_service_never_lead_at_the_same_time()
     {
         using TemporaryFolder folder = new();
-        await using TestHost host = await TestHost.StartAsync(folder);
+        await using TestHost host = await TestHost.StartAsync(folder, TestHost.FreezeLeases);
         using Job<Uri> older = new(host.Store, "2.4.0.0", _terms), newer = new(host.Store, "2.5.0.0", _terms);
         await older.StartAsync(CancellationToken.None);
         await Until.True(() => _terms.Count == 1, "the older one leads");
@@ -35,7 +35,7 @@ public sealed class GenericLeaderServiceTests
     public async Task A_generic_service_does_not_lead_while_an_instance_of_release_4ad1ca47_leads(bool isRolledBack)
     {
         using TemporaryFolder folder = new();
-        await using TestHost host = await TestHost.StartAsync(folder);
+        await using TestHost host = await TestHost.StartAsync(folder, TestHost.FreezeLeases);
         using Job<Uri> current = new(host.Store, "2.5.0.0", _terms);
         if (isRolledBack)
         {

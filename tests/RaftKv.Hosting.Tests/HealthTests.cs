@@ -16,6 +16,7 @@ public sealed class HealthTests
         using TemporaryFolder folder = new();
         await using TestHost host = await TestHost.StartAsync(folder, static builder => builder.Services.AddHealthChecks().AddRaftKv());
         await host.Store.PutAsync("k", "v");
+        await Until.True(() => host.Store.Status.IsReady, "the member has published that it is ready");
 
         HealthReport report = await CheckAsync(host);
 

@@ -19,7 +19,7 @@ public sealed class LeaderServiceTests
     {
         using TemporaryFolder folder = new();
         ConcurrentQueue<long> tokens = new();
-        await using TestHost host = await TestHost.StartAsync(folder);
+        await using TestHost host = await TestHost.StartAsync(folder, TestHost.FreezeLeases);
         Job[] jobs = [new(host.Store, tokens), new(host.Store, tokens)];
         await jobs[0].StartAsync(CancellationToken.None);
         await Until.True(() => tokens.Count == 1, "the first one works");

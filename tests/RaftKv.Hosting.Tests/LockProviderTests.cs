@@ -148,6 +148,9 @@ public sealed class LockProviderTests
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(async () => await job.TryAcquireAsync(TimeSpan.FromSeconds(-2)));
     }
 
-    private static Task<TestHost> StartAsync(TemporaryFolder folder) =>
-        TestHost.StartAsync(folder, static builder => builder.AddRaftKv().AddDistributedLocks());
+    private static Task<TestHost> StartAsync(TemporaryFolder folder) => TestHost.StartAsync(folder, static builder =>
+    {
+        TestHost.FreezeLeases(builder);
+        builder.AddRaftKv().AddDistributedLocks();
+    });
 }

@@ -128,6 +128,8 @@ public sealed class ObjectTests
     private static async Task<HealthReport> UntilReadyCheckAsync(TestHost host, HealthStatus status)
     {
         HealthCheckService checks = host.Services.GetRequiredService<HealthCheckService>();
+        // Until then, the check reports the member instead of the object.
+        await Until.True(() => host.Store.Status.IsReady, "the member is ready");
         HealthReport? report = null;
         await Until.True(async () => (report = await checks.CheckHealthAsync(Token)).Entries["raftkv-ready"].Status == status, $"it is {status}");
         return report!;

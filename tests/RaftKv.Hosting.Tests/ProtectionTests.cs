@@ -28,7 +28,7 @@ public sealed class ProtectionTests
     [Fact]
     public async Task Replicas_that_race_to_create_the_first_key_end_up_sharing_one_key()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         Interposed slow = new(store);
         await using ServiceProvider first = Replica(store), second = Replica(slow);
         string? ofFirst = null;
@@ -46,7 +46,7 @@ public sealed class ProtectionTests
     [Fact]
     public async Task A_key_that_the_application_creates_is_stored_beside_the_others()
     {
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { Storage = new MemoryDirectory() });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync();
         await using ServiceProvider replica = Replica(store);
         replica.GetDataProtector("cookies").Protect("hello");
         IKeyManager keys = replica.GetRequiredService<IKeyManager>();

@@ -37,7 +37,7 @@ public sealed class SettingsTests
     public async Task Configuration_cache_and_locks_work_with_any_registered_IKeyValueStore()
     {
         using TemporaryFolder folder = new();
-        await using TestHost member = await TestHost.StartAsync(folder);
+        await using TestHost member = await TestHost.StartAsync(folder, TestHost.FreezeLeases);
         await member.Store.PutAsync("settings/Shop/Title", "Far");
         await using TestHost host = TestHost.Build(folder, [], builder =>
         {

@@ -1,9 +1,11 @@
 using System.Collections.Concurrent;
+using System.Collections.ObjectModel;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using OpenTelemetry;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
@@ -39,14 +41,17 @@ public sealed class TelemetryTests
         await host.Store.PutAsync("k", "v");
 
         Assert.Superset(OfAMember, meters.Keys.ToHashSet());
-        Assert.Contains("raftkv.propose", activities);
+        await Until.True(() => activities.Contains("raftkv.propose"), "the activity has ended");
     }
 
     [Fact]
     public async Task The_OpenTelemetry_extensions_export_all_meters_and_traces()
     {
         List<Metric> measured = [];
-        List<Activity> traced = [];
+        // Other tests' threads export too, so the exporter's collection cannot be enumerated safely.
+        ObservableCollection<Activity> traced = [];
+        ConcurrentQueue<string> activities = [];
+        traced.CollectionChanged += (_, added) => activities.Enqueue(((Activity)added.NewItems![0]!).OperationName);
         using MeterProvider metrics = Sdk.CreateMeterProviderBuilder().AddRaftKv().AddInMemoryExporter(measured).Build();
         using TracerProvider traces = Sdk.CreateTracerProviderBuilder().AddRaftKv().AddInMemoryExporter(traced).Build();
         using TemporaryFolder folder = new();
@@ -54,8 +59,8 @@ public sealed class TelemetryTests
 
         await host.Store.PutAsync("k", "v");
 
+        await Until.True(() => activities.Contains("raftkv.propose"), "the activity has ended");
         Assert.True(metrics.Shutdown() && traces.Shutdown());
         Assert.Superset(OfAMember, measured.Select(metric => metric.MeterName).ToHashSet());
-        Assert.Contains(traced, activity => activity.OperationName == "raftkv.propose");
     }
 }

@@ -2,6 +2,8 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Time.Testing;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Hosting.Tests;
@@ -47,6 +49,14 @@ internal sealed class TestHost : IAsyncDisposable
         await host.Host.StartAsync(TestContext.Current.CancellationToken);
         return host;
     }
+
+    /// <summary>Stops the clock of the store's leases, so that a stall of the machine cannot expire a lock or a leadership.</summary>
+    public static void FreezeLeases(HostApplicationBuilder builder) =>
+        builder.AddRaftKv(static options => options.LeaseTimeProvider = new FakeTimeProvider());
+
+    /// <summary>Opens an in-memory store without an application.</summary>
+    public static Task<KeyValueStore> OpenStoreAsync(TimeProvider? leaseTime = null) =>
+        KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), RequestTimeout = Until.Patience, LeaseTimeProvider = leaseTime });
 
     public async ValueTask DisposeAsync()
     {

@@ -38,7 +38,8 @@ public sealed class TestKitTests
     [Fact]
     public async Task A_memory_directory_keeps_its_data_across_reopening_and_allows_one_store_at_a_time()
     {
-        KeyValueStoreOptions options = new() { Storage = new MemoryDirectory(), LogSegmentBytes = 65536, CheckpointBytes = 65536 };
+        KeyValueStoreOptions options =
+            new() { Storage = new MemoryDirectory(), LogSegmentBytes = 65536, CheckpointBytes = 65536, RequestTimeout = Until.Patience };
         string value = new('x', 10_000);
         await using (KeyValueStore before = await KeyValueStore.OpenAsync(options))
         {
@@ -96,7 +97,7 @@ public sealed class TestKitTests
     public async Task Lock_timeouts_and_loss_detection_work_while_a_fake_clock_is_frozen()
     {
         FakeTimeProvider time = new();
-        await using KeyValueStore store = await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), LeaseTimeProvider = time });
+        await using KeyValueStore store = await TestHost.OpenStoreAsync(time);
         await using LockHandle held = await store.Locks.AcquireAsync("job");
         await store.PutAsync("k", "", new() { Lease = (await store.Leases.GrantAsync(TimeSpan.FromDays(300))).Id });
 
@@ -112,8 +113,8 @@ public sealed class TestKitTests
     public async Task History_retention_of_a_single_member_follows_its_TimeProvider()
     {
         FakeTimeProvider time = new();
-        await using KeyValueStore store =
-            await KeyValueStore.OpenAsync(new() { Storage = new MemoryDirectory(), TimeProvider = time, HistoryTimeMax = TimeSpan.FromDays(1) });
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(
+            new() { Storage = new MemoryDirectory(), TimeProvider = time, HistoryTimeMax = TimeSpan.FromDays(1), RequestTimeout = Until.Patience });
         await store.PutAsync("k", "old");
         await store.PutAsync("k", "new");
 
@@ -129,7 +130,7 @@ public sealed class TestKitTests
     [Fact]
     public async Task Blocking_on_a_write_after_awaiting_a_follower_read_does_not_deadlock()
     {
-        MemoryCluster cluster = await MemoryCluster.StartAsync();
+        MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, leaseTime: null, Until.Patience);
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
 
         // A pool thread has no synchronization context, so the caller continues wherever the library lets it.
@@ -155,7 +156,7 @@ public sealed class TestKitTests
     public async Task Advancing_the_clock_from_a_pool_thread_expires_keys_in_a_cluster_immediately()
     {
         FakeTimeProvider time = new();
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(leaseTime: time);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, time, Until.Patience);
 
         await Task.Run(async () =>
         {
@@ -176,7 +177,7 @@ public sealed class TestKitTests
     public async Task A_memory_cluster_stays_available_through_a_partition_and_restarts()
     {
         FakeTimeProvider time = new();
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(leaseTime: time);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 3, time, Until.Patience);
         KeyValueStore first = await cluster.WaitForLeaderAsync();
         await using LockHandle held = await first.Locks.AcquireAsync("job");
 

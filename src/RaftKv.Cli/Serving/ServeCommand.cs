@@ -25,7 +25,8 @@ internal static class ServeCommand
         {
             FlagValues values = SettingsReader.Read(args, around.Variables);
             log = LogOutputs.Open(values, around);
-            return await new Server(new ServerSettings(values), log, around.Stop).RunAsync().ConfigureAwait(false);
+            ServerSettings settings = new(values) { RequestTimeout = around.ServerRequestTimeout };
+            return await new Server(settings, log, around.Stop).RunAsync().ConfigureAwait(false);
         }
         catch (UsageException e)
         {

@@ -78,6 +78,9 @@ internal sealed class ServerSettings
 
     public TimeSpan ElectionTimeout => TimeSpan.FromMilliseconds(_values.Number("election-timeout"));
 
+    /// <summary>The request timeout, or null to derive it from the election timeout.</summary>
+    public TimeSpan? RequestTimeout { get; init; }
+
     public int RequestBytesMax => Limited("max-request-bytes");
 
     /// <summary>
@@ -139,7 +142,7 @@ internal sealed class ServerSettings
         JoinsExisting = identity.Joined,
         Certificates = certificates,
         TickInterval = ElectionTimeout / new Node.RaftNodeOptions().ElectionTicks,
-        RequestTimeout = TimeSpan.FromSeconds(5) + (2 * ElectionTimeout),
+        RequestTimeout = RequestTimeout ?? TimeSpan.FromSeconds(5) + (2 * ElectionTimeout),
         RequestBytesMax = RequestBytesMax,
         TransactionOperationsMax = Limited("max-txn-ops"),
         MemoryBytesMax = Math.Max(

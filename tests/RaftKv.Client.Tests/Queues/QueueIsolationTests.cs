@@ -6,7 +6,7 @@ namespace RaftKv.Client.Tests.Queues;
 /// <summary>Neither the application's own keys nor a failing item get in the way of a queue with default options.</summary>
 public sealed class QueueIsolationTests(Homes homes)
 {
-    private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero };
+    private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime };
 
     [Theory, MemberData(nameof(Homes.All), MemberType = typeof(Homes))]
     public async Task A_queue_neither_delivers_nor_changes_keys_that_it_did_not_write(Home home)

@@ -1,6 +1,7 @@
 using RaftKv.Client.Tests.Support;
 using RaftKv.Etcd.Tests.Support;
 using RaftKv.Hosting.Tests;
+using RaftKv.Node.Tests.Support;
 using RaftKv.SqliteLog.Tests.Support;
 
 [assembly: AssemblyFixture(typeof(Homes))]
@@ -67,12 +68,12 @@ public sealed class Homes : IAsyncDisposable
         }
         if (home == Home.Embedded)
         {
-            KeyValueStore store = await KeyValueStore.OpenAsync(new KeyValueStoreOptions { DataDirectory = _directory.FullName });
+            KeyValueStore store = await KeyValueStore.OpenAsync(new() { DataDirectory = _directory.FullName, RequestTimeout = Until.Patience });
             _open.Add(store);
             return _stores[home] = store;
         }
         TestServer server = home == Home.Etcd ? await RealEtcd.StartAsync(Flags) : await TestServer.StartAsync(Flags);
-        RaftKvClient client = new(server.Url);
+        RaftKvClient client = TestClient.Connect(server.Url);
         _open.AddRange([server, client]);
         _addresses[home] = new Uri(server.Url);
         return _stores[home] = client;

@@ -12,8 +12,8 @@ public sealed class SystemdUnitTests
         using TemporaryFolder folder = new();
         string unit = Path.Combine(folder.Path, "raftkv.service");
         string text = await File.ReadAllTextAsync(Chart.PathOf("raftkv.service"));
-        await File.WriteAllTextAsync(unit, text.Replace("/usr/local/bin/", AppContext.BaseDirectory, StringComparison.Ordinal)
-            .Replace("raftkv serve", "RaftKv.Cli serve", StringComparison.Ordinal));
+        string quoted = $"\"{Path.Combine(AppContext.BaseDirectory, "RaftKv.Cli")}\"";
+        await File.WriteAllTextAsync(unit, text.Replace("/usr/local/bin/raftkv", quoted, StringComparison.Ordinal));
 
         (int exitCode, string output) = await Programs.RunAsync("systemd-analyze", "", "verify", unit);
 

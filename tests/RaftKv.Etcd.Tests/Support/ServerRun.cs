@@ -27,7 +27,10 @@ internal sealed class ServerRun : IAsyncDisposable
     public static ServerRun Here(IEnumerable<string> flags, Dictionary<string, string>? variables = null)
     {
         ServerRun run = new();
-        Surroundings around = new(run._log, run._log, variables ?? [], run._stop.Token);
+        Surroundings around = new(run._log, run._log, variables ?? [], run._stop.Token)
+        {
+            ServerRequestTimeout = TestServer.RequestTimeoutFor(flags),
+        };
         run.Ended = Task.Run(() => CommandLine.RunAsync("raftkv", ["serve", .. flags], around));
         return run;
     }

@@ -118,6 +118,15 @@ internal sealed class TestServer : IAsyncDisposable
 
     public static int FreePort() => FreePorts.Next();
 
+    /// <summary>
+    /// The request timeout of a server in this process. A server that starts alone times out only if the machine stalls, so it waits longer. A
+    /// member of a larger cluster keeps the default, because tests take its quorum away.
+    /// </summary>
+    public static TimeSpan? RequestTimeoutFor(IEnumerable<string> flags) =>
+        flags.Any(static flag => flag.StartsWith("--initial-cluster=", StringComparison.Ordinal) && flag.Contains(',', StringComparison.Ordinal))
+            ? null
+            : Patience;
+
     /// <summary>Kills it; only one that is a process.</summary>
     public async Task KillAsync()
     {
@@ -179,7 +188,7 @@ internal sealed class TestServer : IAsyncDisposable
 
     private TestServer BeginHere(string[] flags)
     {
-        Surroundings around = new(_log, _log, new Dictionary<string, string>(), _stop.Token);
+        Surroundings around = new(_log, _log, new Dictionary<string, string>(), _stop.Token) { ServerRequestTimeout = RequestTimeoutFor(flags) };
         _ended = Task.Run(() => CommandLine.RunAsync("raftkv", ["serve", .. Complete(flags)], around));
         return this;
     }

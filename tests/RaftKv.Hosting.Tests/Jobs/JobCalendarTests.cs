@@ -32,35 +32,35 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task A_new_job_runs_if_it_falls_due_between_host_start_and_job_registration()
+    public void A_new_job_runs_if_it_falls_due_between_host_start_and_job_registration()
     {
-        await using JobFleet fleet = await CreateAsync(members: 3);
-        fleet.Cluster.Partition(fleet.Cluster.Members[0]);
-        await fleet.StartHostAsync(0);
+        using SimulatedJobFleet fleet = new(members: 3);
+        fleet.Isolate(0);
+        fleet.Start(0);
 
-        fleet.Clock.Advance(TimeSpan.FromDays(1));
-        fleet.Cluster.Heal();
+        fleet.Now += TimeSpan.FromDays(1);
+        fleet.Heal();
 
-        await fleet.UntilCompletedAsync(First);
-        Assert.Equal([First], await fleet.ListCompletedAsync());
+        fleet.RunUntilCompleted(First);
+        Assert.Equal([First], fleet.ListCompleted());
     }
 
     [Fact]
-    public async Task An_interval_job_stays_on_schedule_when_restarts_are_more_frequent_than_its_interval()
+    public void An_interval_job_stays_on_schedule_when_restarts_are_more_frequent_than_its_interval()
     {
-        await using JobFleet fleet = await CreateAsync(members: 1);
-        fleet.Register = static store => store.AddJob<Report>("report", TimeSpan.FromHours(1));
-        await fleet.StartAsync();
+        using SimulatedJobFleet fleet = new(members: 1);
+        fleet.Register = static store => store.AddJob<SimulatedJobFleet.Report>("report", TimeSpan.FromHours(1));
+        fleet.Start();
 
         for (int restart = 1; restart <= 9; restart++)
         {
-            fleet.Clock.Advance(TimeSpan.FromMinutes(20));
+            fleet.Now += TimeSpan.FromMinutes(20);
             if (restart % 3 == 0)
-                await fleet.UntilCompletedAsync(fleet.Clock.GetUtcNow());
-            await fleet.DeployAsync();
+                fleet.RunUntilCompleted(fleet.Now);
+            fleet.Deploy();
         }
 
-        Assert.Equal([Time("2031-01-01 13:00"), Time("2031-01-01 14:00"), Time("2031-01-01 15:00")], await fleet.ListCompletedAsync());
+        Assert.Equal([Time("2031-01-01 13:00"), Time("2031-01-01 14:00"), Time("2031-01-01 15:00")], fleet.ListCompleted());
     }
 
     [Theory]
@@ -68,71 +68,71 @@ public sealed class JobCalendarTests
     [InlineData(3, MissedRuns.RunOnce)]
     [InlineData(1, MissedRuns.RunAll)]
     [InlineData(3, MissedRuns.RunAll)]
-    public async Task After_two_months_of_downtime_a_job_runs_once_or_for_every_missed_time(int members, MissedRuns missed)
+    public void After_two_months_of_downtime_a_job_runs_once_or_for_every_missed_time(int members, MissedRuns missed)
     {
-        await using JobFleet fleet = await CreateAsync(members);
-        fleet.Register = store => store.AddJob<Report>("report", "0 2 * * *", "UTC", missed);
-        await fleet.StartAsync();
-        await fleet.RunAtAsync(First);
-        await fleet.StopAsync();
+        using SimulatedJobFleet fleet = new(members);
+        fleet.Register = store => store.AddJob<SimulatedJobFleet.Report>("report", "0 2 * * *", "UTC", missed);
+        fleet.Start();
+        fleet.RunAt(First);
+        fleet.Stop();
 
-        fleet.Clock.Advance(TimeSpan.FromDays(60.5));
-        await fleet.StartAsync();
-        await fleet.UntilCompletedAsync(First.AddDays(60));
-        await fleet.RunAtAsync(First.AddDays(61));
+        fleet.Now += TimeSpan.FromDays(60.5);
+        fleet.Start();
+        fleet.RunUntilCompleted(First.AddDays(60));
+        fleet.RunAt(First.AddDays(61));
 
-        Assert.Equal(missed == MissedRuns.RunAll ? Days(First, 62) : [First, .. Days(First.AddDays(60), 2)], await fleet.ListCompletedAsync());
+        Assert.Equal(missed == MissedRuns.RunAll ? Days(First, 62) : [First, .. Days(First.AddDays(60), 2)], fleet.ListCompleted());
     }
 
     [Theory]
     [InlineData("2031-03-28 12:00", "2031-03-29 02:30 +01:00", "2031-03-30 03:00 +02:00", "2031-03-31 02:30 +02:00")]
     [InlineData("2031-10-24 12:00", "2031-10-25 02:30 +02:00", "2031-10-26 02:30 +02:00", "2031-10-27 02:30 +01:00")]
-    public async Task A_time_that_daylight_saving_skips_or_repeats_runs_once(string start, string before, string change, string after)
+    public void A_time_that_daylight_saving_skips_or_repeats_runs_once(string start, string before, string change, string after)
     {
-        await using JobFleet fleet = await CreateAsync(members: 1, start);
-        fleet.Register = static store => store.AddJob<Report>("report", "30 2 * * *", "Europe/Berlin", MissedRuns.RunAll);
-        await fleet.StartAsync();
+        using SimulatedJobFleet fleet = new(members: 1, start);
+        fleet.Register = static store => store.AddJob<SimulatedJobFleet.Report>("report", "30 2 * * *", "Europe/Berlin", MissedRuns.RunAll);
+        fleet.Start();
 
         DateTimeOffset[] expected = [Time(before), Time(change), Time(after)];
         foreach (DateTimeOffset due in expected)
-            await fleet.RunAtAsync(due);
+            fleet.RunAt(due);
 
-        Assert.Equal(expected, await fleet.ListCompletedAsync());
+        Assert.Equal(expected, fleet.ListCompleted());
         Assert.Equal(expected.Select(static due => due.Offset), fleet.Attempts.Select(static run => run.DueTime.Offset));
     }
 
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_changed_schedule_applies_from_its_deployment_and_does_not_run_for_earlier_times(int members)
+    public void A_changed_schedule_applies_from_its_deployment_and_does_not_run_for_earlier_times(int members)
     {
-        await using JobFleet fleet = await CreateAsync(members);
-        await fleet.StartAsync();
-        await fleet.RunAtAsync(First);
+        using SimulatedJobFleet fleet = new(members);
+        fleet.Start();
+        fleet.RunAt(First);
 
-        fleet.Clock.Advance(TimeSpan.FromHours(12));
-        fleet.Register = static store => store.AddJob<Report>("report", "0 3 * * *", "UTC");
-        await fleet.DeployAsync();
-        await fleet.UntilAsync(static state => state.Schedule.Cron == "0 3 * * *", "the new schedule is stored");
-        await fleet.RunAtAsync(First.AddHours(25));
+        fleet.Now += TimeSpan.FromHours(12);
+        fleet.Register = static store => store.AddJob<SimulatedJobFleet.Report>("report", "0 3 * * *", "UTC");
+        fleet.Deploy();
+        fleet.RunUntil(static state => state.Schedule.Cron == "0 3 * * *");
+        fleet.RunAt(First.AddHours(25));
 
-        Assert.Equal([First, First.AddHours(25)], await fleet.ListCompletedAsync());
+        Assert.Equal([First, First.AddHours(25)], fleet.ListCompleted());
     }
 
     [Fact]
-    public async Task A_run_that_the_old_schedule_missed_during_a_deployment_is_still_executed()
+    public void A_run_that_the_old_schedule_missed_during_a_deployment_is_still_executed()
     {
-        await using JobFleet fleet = await CreateAsync(members: 1);
-        await fleet.StartAsync();
-        await fleet.StopAsync();
+        using SimulatedJobFleet fleet = new(members: 1);
+        fleet.Start();
+        fleet.Stop();
 
-        fleet.Clock.SetUtcNow(First.AddMinutes(5));
-        fleet.Register = static store => store.AddJob<Report>("report", TimeSpan.FromHours(6), MissedRuns.RunAll);
-        await fleet.StartAsync();
-        await fleet.UntilAsync(static state => state.Schedule.Interval is not null, "the new schedule is stored");
-        await fleet.RunAtAsync(First.AddHours(4));
+        fleet.Now = First.AddMinutes(5);
+        fleet.Register = static store => store.AddJob<SimulatedJobFleet.Report>("report", TimeSpan.FromHours(6), MissedRuns.RunAll);
+        fleet.Start();
+        fleet.RunUntil(static state => state.Schedule.Interval is not null);
+        fleet.RunAt(First.AddHours(4));
 
-        Assert.Equal([First, First.AddHours(4)], await fleet.ListCompletedAsync());
+        Assert.Equal([First, First.AddHours(4)], fleet.ListCompleted());
     }
 
     [Long]
@@ -162,17 +162,17 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task A_replica_with_a_fast_clock_that_restarts_first_does_not_run_the_job_early()
+    public void A_replica_with_a_fast_clock_that_restarts_first_does_not_run_the_job_early()
     {
-        await using JobFleet fleet = await CreateAsync(members: 3);
-        await fleet.StartAsync();
-        await fleet.StopAsync();
+        using SimulatedJobFleet fleet = new(members: 3);
+        fleet.Start();
+        fleet.Stop();
 
         fleet.ClockErrors[0] = TimeSpan.FromDays(400);
-        await fleet.StartAsync();
-        await fleet.RunAtAsync(First);
+        fleet.Start();
+        fleet.RunAt(First);
 
-        Assert.Equal([First], await fleet.ListCompletedAsync());
+        Assert.Equal([First], fleet.ListCompleted());
     }
 
     [Long]
@@ -190,15 +190,15 @@ public sealed class JobCalendarTests
     }
 
     [Fact]
-    public async Task A_job_runs_although_one_of_two_clocks_is_far_behind()
+    public void A_job_runs_although_one_of_two_clocks_is_far_behind()
     {
-        await using JobFleet fleet = await CreateAsync(members: 2);
+        using SimulatedJobFleet fleet = new(members: 2);
         fleet.ClockErrors[1] = TimeSpan.FromDays(-400);
-        await fleet.StartAsync();
+        fleet.Start();
 
-        await fleet.RunAtAsync(First);
+        fleet.RunAt(First);
 
-        Assert.Equal([First], await fleet.ListCompletedAsync());
+        Assert.Equal([First], fleet.ListCompleted());
     }
 
     [Long]

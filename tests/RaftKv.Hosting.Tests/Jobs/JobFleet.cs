@@ -53,7 +53,7 @@ internal sealed class JobFleet : IAsyncDisposable
     public static async Task<JobFleet> CreateAsync(int members, string now = "2031-01-01 12:00")
     {
         FakeTimeProvider clock = new(Time(now));
-        return new JobFleet(await MemoryCluster.StartAsync(members, clock), clock);
+        return new JobFleet(await MemoryCluster.StartAsync(members, clock, Until.Patience), clock);
     }
 
     /// <summary>Starts the replicas in order, so the first one runs the job.</summary>
@@ -66,15 +66,6 @@ internal sealed class JobFleet : IAsyncDisposable
 
     public async Task StartAsync(int replica)
     {
-        await StartHostAsync(replica);
-        await Until.True(async () => (await CheckAsync(replica)).Data.Count > 0 || this[replica].Log.Lines.Any(IsOfJob), "the replica has joined");
-
-        static bool IsOfJob(string line) => line.StartsWith("The job", StringComparison.Ordinal);
-    }
-
-    /// <summary>Starts a replica without waiting for its registration.</summary>
-    public async Task StartHostAsync(int replica)
-    {
         _hosts[replica] = TestHost.Build(_folder, [], builder =>
         {
             builder.Services.AddSingleton(this).AddSingleton(Connect(Cluster.Members[replica])).AddHealthChecks();
@@ -82,6 +73,9 @@ internal sealed class JobFleet : IAsyncDisposable
             Register(new RaftKvBuilder(builder.Services));
         });
         await this[replica].Host.StartAsync();
+        await Until.True(async () => (await CheckAsync(replica)).Data.Count > 0 || this[replica].Log.Lines.Any(IsOfJob), "the replica has joined");
+
+        static bool IsOfJob(string line) => line.StartsWith("The job", StringComparison.Ordinal);
     }
 
     public async Task StopAsync()
@@ -123,10 +117,12 @@ internal sealed class JobFleet : IAsyncDisposable
     public async Task<HealthReportEntry> CheckAsync(int replica) =>
         (await this[replica].Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["raftkv-job-report"];
 
+    public Task<DateTimeOffset[]> ListCompletedAsync() => ListCompletedAsync(Store);
+
     /// <summary>The due times whose writes were committed, in the order of their commits. Fails if one was committed twice.</summary>
-    public async Task<DateTimeOffset[]> ListCompletedAsync()
+    public static async Task<DateTimeOffset[]> ListCompletedAsync(KeyValueStore store)
     {
-        RangeResult found = await Store.RangeAsync(KeyRange.Prefix("done/"), new RangeOptions { SortBy = SortBy.CreateRevision });
+        RangeResult found = await store.RangeAsync(KeyRange.Prefix("done/"), new() { SortBy = SortBy.CreateRevision }).ConfigureAwait(false);
         Assert.All(found.Items, static done => Assert.Equal(1, done.Version));
         return [.. found.Items.Select(static done => Time(done.KeyText["done/".Length..]))];
     }

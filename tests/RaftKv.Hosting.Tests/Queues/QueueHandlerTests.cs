@@ -14,6 +14,9 @@ namespace RaftKv.Hosting.Tests.Queues;
 /// <summary>Typed handlers in an application, whose store outlives it.</summary>
 public sealed partial class QueueHandlerTests : IAsyncLifetime
 {
+    // A claim that expired during a stall of the machine would cost its item an attempt.
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
     private readonly TemporaryFolder _folder = new();
     private readonly FakeTimeProvider _clock = new();
     private MemoryCluster _cluster = null!;
@@ -22,7 +25,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
 
     private KeyValueStore Store => _cluster.Members[0];
 
-    public async ValueTask InitializeAsync() => _cluster = await MemoryCluster.StartAsync(members: 1);
+    public async ValueTask InitializeAsync() => _cluster = await MemoryCluster.StartAsync(members: 1, leaseTime: null, Until.Patience);
 
     public async ValueTask DisposeAsync()
     {
@@ -35,7 +38,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     {
         await Store.Queues.EnqueueAsync("mails", "{"u8.ToArray());
         await EnqueueAsync("bad", "unmet", "flaky");
-        await using TestHost host = await StartAsync(new() { AttemptsMax = 3, RetryDelay = TimeSpan.Zero }, (mail, _) =>
+        await using TestHost host = await StartAsync(new() { AttemptsMax = 3, RetryDelay = TimeSpan.Zero, TimeToLive = Hour }, (mail, _) =>
         {
             Compare[] conditions = mail.Value.To == "unmet" ? [Compare.Version("missing").Greater(0)] : [];
             mail.CommitOnCompletion(
@@ -59,7 +62,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         await EnqueueAsync("a", "b", "c", "d");
         ConcurrentQueue<string> started = new();
         TaskCompletionSource finish = new();
-        await using TestHost host = await StartAsync(new() { ConcurrencyMax = 2 }, (mail, cancel) =>
+        await using TestHost host = await StartAsync(new() { ConcurrencyMax = 2, TimeToLive = Hour }, (mail, cancel) =>
         {
             started.Enqueue(mail.Value.To);
             return finish.Task.WaitAsync(cancel);
@@ -83,7 +86,7 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     {
         await EnqueueAsync("a");
         TaskCompletionSource started = new();
-        await using TestHost host = await StartAsync(new() { TimeToLive = TimeSpan.FromHours(1) }, (_, cancel) =>
+        await using TestHost host = await StartAsync(new() { TimeToLive = Hour }, (_, cancel) =>
         {
             started.SetResult();
             return Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancel);
@@ -114,14 +117,14 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         await using TestHost host = await StartAsync(static store => store.AddQueueMetrics("measured").AddQueueMetrics("measured"));
         foreach (int hours in (int[])[0, 0, 1])
             await Store.Queues.EnqueueAsync("measured", "item"u8.ToArray(), TimeSpan.FromHours(hours));
-        await (await Store.Queues.TakeAsync("measured", new TakeOptions { AttemptsMax = 1 }))!.AbandonAsync();
+        await (await Store.Queues.TakeAsync("measured", new TakeOptions { AttemptsMax = 1, TimeToLive = Hour }))!.AbandonAsync();
 
         await Until.True(
             () =>
             {
                 _clock.Advance(TimeSpan.FromSeconds(5));
                 listener.RecordObservableInstruments();
-                return seen.GetValueOrDefault("dead_letters") == 1 && seen["oldest.age"] > 0;
+                return seen.GetValueOrDefault("dead_letters") == 1 && seen.GetValueOrDefault("oldest.age") > 0;
             },
             "the dead letter is reported");
 

@@ -160,7 +160,9 @@ public sealed class InvalidationTests : IDisposable
     {
         await using TestStore test = await TestStore.StartAsync();
         Interposed store = new(test.Store);
-        (HybridCache sender, HybridCache receiver) = (await ReplicaAsync(store), await ReplicaAsync(test.Store));
+        HybridCache sender = await ReplicaAsync(store);
+        // On the advancing clock, the receiver would take a briefly delayed watch for a stuck one, and clear its cache.
+        HybridCache receiver = await ReplicaAsync(test.Store, time: new FakeTimeProvider());
         string[] keys = ["a", "b", "c", "d", "e"];
         await FillAsync(sender, keys);
         await FillAsync(receiver, [.. keys, "kept"]);
@@ -307,18 +309,18 @@ public sealed class InvalidationTests : IDisposable
         },
         what);
 
-    private ServiceProvider Build(IKeyValueStore store, Action<IServiceCollection> addCache)
+    private ServiceProvider Build(IKeyValueStore store, Action<IServiceCollection> addCache, TimeProvider? time = null)
     {
         ServiceCollection services = new();
-        addCache(services.AddSingleton(store).AddSingleton<TimeProvider>(_time));
+        addCache(services.AddSingleton(store).AddSingleton(time ?? _time));
         _replicas.Add(services.BuildServiceProvider());
         return _replicas[^1];
     }
 
     // On a busy machine the first connection is late, and then clears the cache. A notification that arrives shows that this is over.
-    private async Task<HybridCache> ReplicaAsync(IKeyValueStore store, bool warmsUp = true)
+    private async Task<HybridCache> ReplicaAsync(IKeyValueStore store, bool warmsUp = true, TimeProvider? time = null)
     {
-        HybridCache cache = Build(store, services => new RaftKvBuilder(services).AddHybridCache()).GetRequiredService<HybridCache>();
+        HybridCache cache = Build(store, services => new RaftKvBuilder(services).AddHybridCache(), time).GetRequiredService<HybridCache>();
         if (!warmsUp)
             return cache;
         await FillAsync(cache, "probe");

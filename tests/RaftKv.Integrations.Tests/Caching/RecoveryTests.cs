@@ -38,9 +38,9 @@ public sealed class RecoveryTests : IAsyncLifetime
         (Interposed link, IFusionCache away, IFusionCache other) = await StartAsync(sharesValues);
 
         await DuringOutageAsync(link, isCompacted, () => other.RemoveAsync("changed"));
-        await AdvanceUntilAsync(async () => !await HasCopyAsync(away, "changed"), "the replica has recovered");
         if (isCompacted)
-            await Until.True(async () => await CountCopiesAsync(away) == 0, "the replica has invalidated its copies");
+            await AdvanceUntilAsync(async () => await CountCopiesAsync(away) == 0, "the replica has invalidated its copies");
+        await Until.True(async () => !await HasCopyAsync(away, "changed"), "the replica has recovered");
         long revision = _test.Member.Status.Revision;
 
         Assert.Equal(isCompacted ? 0 : Keys.Length, await CountCopiesAsync(away));
@@ -74,7 +74,8 @@ public sealed class RecoveryTests : IAsyncLifetime
         (Interposed link, IFusionCache away, IFusionCache other) = await StartAsync(sharesValues: false);
 
         await DuringOutageAsync(link, isCompacted: false, () => away.RemoveAsync("changed"));
-        await AdvanceUntilAsync(async () => !await HasCopyAsync(other, "changed"), "the removal has arrived");
+        await AdvanceUntilAsync(async () => (await _test.KeysAsync()).Length > 0, "the notification is stored");
+        await Until.True(async () => !await HasCopyAsync(other, "changed"), "the removal has arrived");
 
         Assert.Equal((Keys.Length, Keys.Length), (await CountCopiesAsync(away), await CountCopiesAsync(other)));
     }
@@ -103,7 +104,8 @@ public sealed class RecoveryTests : IAsyncLifetime
     private async Task<(Interposed Link, IFusionCache Away, IFusionCache Other)> StartAsync(bool sharesValues)
     {
         Interposed link = new(_test.Store);
-        IFusionCache[] caches = [await ReplicaAsync(link, sharesValues), await ReplicaAsync(new Interposed(_test.Store), sharesValues)];
+        IFusionCache[] caches =
+            [await ReplicaAsync(link, sharesValues, _time), await ReplicaAsync(new Interposed(_test.Store), sharesValues, new FakeTimeProvider())];
         foreach (IFusionCache cache in caches)
         {
             foreach (string key in Keys.Append("changed"))
@@ -113,10 +115,10 @@ public sealed class RecoveryTests : IAsyncLifetime
         return (link, caches[0], caches[1]);
     }
 
-    private async Task<IFusionCache> ReplicaAsync(Interposed store, bool sharesValues)
+    private async Task<IFusionCache> ReplicaAsync(Interposed store, bool sharesValues, TimeProvider time)
     {
         ServiceCollection services = new();
-        services.AddSingleton<IKeyValueStore>(_test.Store).AddKeyedSingleton<IKeyValueStore>("link", store).AddSingleton<TimeProvider>(_time);
+        services.AddSingleton<IKeyValueStore>(_test.Store).AddKeyedSingleton<IKeyValueStore>("link", store).AddSingleton(time);
         IFusionCacheBuilder cache = services.AddFusionCache().WithRaftKvBackplane("link").WithOptions(options => options.EnableAutoRecovery = false)
             .WithDefaultEntryOptions(entry => entry.SetDuration(TimeSpan.FromHours(1)).SetFailSafe(true).AllowBackgroundBackplaneOperations = false);
         if (sharesValues)
@@ -138,9 +140,12 @@ public sealed class RecoveryTests : IAsyncLifetime
         await change();
         if (isCompacted)
             await _test.Member.CompactAsync((await _test.Member.PutAsync("other", "")).Revision);
+        int watches = link.Calls.Count(call => call == "Watch");
         link.Before = _ => Task.CompletedTask;
+        await AdvanceUntilAsync(() => Task.FromResult(link.Calls.Count(call => call == "Watch") > watches), "the replica watches again");
     }
 
+    // Do not wait with this for a notification: the replica would take a briefly delayed watch for a stuck one, and clear its cache.
     private Task AdvanceUntilAsync(Func<Task<bool>> condition, string what) => Until.True(
         () =>
         {
