@@ -105,7 +105,8 @@ public sealed class ArrowTests
     private static string[] TestsOf(string project) => project switch
     {
         // The program has no test project. Its flags and commands are enumerated beside the settings of applications.
-        "RaftKv.Cli" => ["RaftKv.Hosting.Tests"],
+        // The tests of the etcd API and of the client run its server in their own process.
+        "RaftKv.Cli" => ["RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests"],
         // The simulations of membership, objects and jobs need the internals of both their project and the simulator.
         "RaftKv.Testing" => ["RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Hosting.Tests"],
         // The backup targets are tested against emulators in network namespaces.
