@@ -88,7 +88,7 @@ public sealed class ServiceRuleTests
     public async Task A_large_file_is_uploaded_in_at_most_ten_thousand_parts_of_equal_size(long bytes, long expectedBytes)
     {
         PartCounter target = new();
-        TransferContext.Current = new TransferContext(static () => { }, expectedBytes);
+        TransferContext.Current = new TransferContext(static _ => { }, expectedBytes);
 
         await target.WriteAsync("a", new Blank(bytes), default);
 

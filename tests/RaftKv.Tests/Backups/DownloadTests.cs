@@ -140,7 +140,7 @@ public sealed class DownloadTests
             BeforeRead = (_, _) =>
             {
                 _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
-                TransferContext.Current!.Progress();
+                TransferContext.Current!.Progress(TimeSpan.Zero);
                 _timeouts.Advance(0.9 * BucketRequest.IdleTimeMax);
                 tokens.Last.ThrowIfCancellationRequested();
             },

@@ -8,6 +8,11 @@ internal sealed class BucketRequest : IDisposable
     /// <summary>During a restore, this is the only timeout. It also applies to a custom backup target.</summary>
     public static readonly TimeSpan IdleTimeMax = TimeSpan.FromSeconds(100);
 
+    // Socket buffers and proxies accept megabytes at once, and only the response shows that they have arrived. So the timeouts start only when a link
+    // of 128 kbit/s would have delivered them. Smaller socket buffers would not help with a proxy, or with an application's own client.
+    private const int BytesPerSecondMin = 16_000;
+    private const int BufferedBytesMax = 16 << 20;
+
     private readonly Lock _lock = new();
     private readonly TransferContext? _job = TransferContext.Current;
     private readonly CancellationTokenSource _deadline;
@@ -38,18 +43,20 @@ internal sealed class BucketRequest : IDisposable
     }
 
     /// <summary>Restarts the timeout of this request, and that of its backup job.</summary>
-    public void Progress()
+    /// <param name="unconfirmedBytes">How many bytes were sent that the service may not have received yet.</param>
+    public void Progress(long unconfirmedBytes = 0)
     {
+        TimeSpan inTransit = TimeSpan.FromSeconds(Math.Min(unconfirmedBytes, BufferedBytesMax) / BytesPerSecondMin);
         lock (_lock)
         {
             // The HTTP client may still read the body after an early response has ended the request.
             if (_isDisposed)
                 return;
 #pragma warning disable RS0030 // The source has a TimeProvider.
-            _deadline.CancelAfter(IdleTimeMax);
+            _deadline.CancelAfter(IdleTimeMax + inTransit);
 #pragma warning restore RS0030
         }
-        _job?.Progress();
+        _job?.Progress(inTransit);
     }
 
     public void Dispose()
@@ -66,8 +73,9 @@ internal sealed class BucketRequest : IDisposable
         // In a derived class, MemoryStream routes all other reads and copies to this overload.
         public override int Read(byte[] buffer, int offset, int count)
         {
-            request.Progress();
-            return base.Read(buffer, offset, count);
+            int read = base.Read(buffer, offset, count);
+            request.Progress(unconfirmedBytes: Position);
+            return read;
         }
     }
 }

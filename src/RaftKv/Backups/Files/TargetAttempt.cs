@@ -94,13 +94,13 @@ internal sealed class TargetAttempt : IDisposable
         }
     }
 
-    private void Progress()
+    private void Progress(TimeSpan inTransit)
     {
         lock (_lock)
         {
             if (_isWaiting)
 #pragma warning disable RS0030 // The source has a TimeProvider.
-                _deadline.CancelAfter(BucketRequest.IdleTimeMax);
+                _deadline.CancelAfter(BucketRequest.IdleTimeMax + inTransit);
 #pragma warning restore RS0030
         }
     }

@@ -19,10 +19,12 @@ internal sealed class BackupThrottle(TimeProvider time, Action<TimeSpan> rest, i
     private TimeSpan _owed;
 
     /// <summary>The time since the last step or other progress.</summary>
-    public TimeSpan Stalled => time.GetElapsedTime(Volatile.Read(ref _progressAt));
+    public TimeSpan Stalled => TimeSpan.FromTicks(Math.Max(0, time.GetElapsedTime(Volatile.Read(ref _progressAt)).Ticks));
 
     /// <summary>Records progress without pausing. Any thread may call it.</summary>
-    public void Progress() => Volatile.Write(ref _progressAt, time.GetTimestamp());
+    /// <param name="inTransit">For how long the progress is assumed to continue.</param>
+    public void Progress(TimeSpan inTransit = default) =>
+        Volatile.Write(ref _progressAt, time.GetTimestamp() + (long)(inTransit.TotalSeconds * time.TimestampFrequency));
 
     public void Step()
     {
