@@ -23,9 +23,20 @@ internal static class BootstrapRule
         .Where(founding => 2 * nodes.Count(node => node.VotesIn(founding)) > founding.Voters.Length)
         .MinBy(static founding => founding.Identity);
 
-    /// <summary>Returns the initial members, with the proposer first. The result is shorter than requested if there are too few candidates.</summary>
+    /// <summary>Returns the node that proposes the initial members. All releases choose the same node, which need not be an initial member.</summary>
+    public static PeerReport Proposer(IReadOnlyList<PeerReport> nodes) => nodes.Where(static node => node.MayFound).MinBy(static node => node.Node)!;
+
+    /// <summary>
+    /// Returns the initial members: one from each zone in turn, with low ordinals first. The result is shorter than requested if there are too few
+    /// candidates.
+    /// </summary>
     public static PeerReport[] Founders(IReadOnlyList<PeerReport> nodes, int voters) =>
-        [.. nodes.Where(static node => node.MayFound).OrderBy(static node => node.Node).Take(voters)];
+    [
+        .. nodes.Where(static node => node.MayFound).OrderBy(Preference)
+            .GroupBy(static node => node.Zone).SelectMany(static zone => zone.Index())
+            .OrderBy(static ranked => (ranked.Index, Preference(ranked.Item))).Take(voters)
+            .Select(static ranked => ranked.Item).OrderBy(static node => node.Node),
+    ];
 
     /// <summary>Creates the configuration for the first entry of a new cluster's log.</summary>
     public static Configuration Propose(PeerReport[] founders, bool activatesFormats, long identity)
@@ -44,4 +55,6 @@ internal static class BootstrapRule
             format: format)
         { Identity = identity };
     }
+
+    private static (int Ordinal, long Id) Preference(PeerReport node) => (node.Ordinal ?? int.MaxValue, node.Node.Value);
 }

@@ -69,8 +69,9 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerPort port, Co
                 + $"Found so far: {PeerText.List(founders, founder => founder.Node == own.Node ? "this replica" : founder.Address)}.";
         }
 
-        if (founders[0].Node != own.Node)
-            return $"It waits for the replica at {founders[0].Address} to propose the initial members.";
+        PeerReport proposer = BootstrapRule.Proposer(nodes);
+        if (proposer.Node != own.Node)
+            return $"It waits for the replica at {proposer.Address} to propose the initial members.";
         if (now - contacts.GrownAt < SettleTicks)
             return "It waits briefly for more replicas to appear.";
         Bind(own, BootstrapRule.Propose(founders, options.ActivatesFormats, (long)random.NextUInt64() | 1));

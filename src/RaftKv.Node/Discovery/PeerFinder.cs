@@ -221,6 +221,8 @@ internal sealed class PeerFinder
             LeaderAddress = status.Leader == _options.Self ? "" : _connections.AddressOf(status.Leader) ?? "",
             Joins = _isStopping ? NodeId.None : _joins,
             MayFound = _options.MayFound,
+            Zone = _options.Zone,
+            Ordinal = _options.Ordinal,
             Objection = hasCluster ? "" : Objection(),
             Founding = begun ?? (!hasCluster || _founder.Bound?.Identity == cluster ? _founder.Bound : null),
             HasSeenBegun = begun is not null,

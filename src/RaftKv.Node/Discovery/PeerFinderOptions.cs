@@ -15,6 +15,11 @@ internal sealed class PeerFinderOptions
 
     public required bool MayFound { get; init; }
 
+    public string? Zone { get; init; }
+
+    /// <inheritdoc cref="Driver.NodeDriverOptions.Ordinal"/>
+    public int? Ordinal { get; init; }
+
     public required LogFormatRange Formats { get; init; }
 
     /// <summary>Whether a new cluster starts with the newest command format that all initial members support, instead of the oldest.</summary>

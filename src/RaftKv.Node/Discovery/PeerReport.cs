@@ -56,6 +56,12 @@ internal sealed record PeerReport
     /// <inheritdoc cref="ProbeRoute"/>
     public ProbeRoute? Route { get; init; }
 
+    /// <summary>The node's zone, or null. Like the ordinal, it is sent only together with <see cref="Route"/>.</summary>
+    public string? Zone { get; init; }
+
+    /// <inheritdoc cref="Driver.NodeDriverOptions.Ordinal"/>
+    public int? Ordinal { get; init; }
+
     /// <summary>Whether a configuration has this node, with this incarnation, as a voter.</summary>
     public bool VotesIn(Configuration configuration) => configuration.IsVoter(Node) && configuration.IncarnationOf(Node) == Disk;
 }

@@ -46,6 +46,8 @@ internal static class PeerReportCodec
             writer.Write((byte)((route.IsDiscovered ? IsDiscovered : 0) | (route.IsUnlisted ? IsUnlisted : 0)));
             writer.Write(route.TranslatedRun);
             Write(writer, Encoding.UTF8.GetBytes(route.Dialed));
+            Write(writer, Encoding.UTF8.GetBytes(report.Zone ?? ""));
+            writer.Write(report.Ordinal ?? -1);
         }
 
         return bytes.ToArray();
@@ -95,9 +97,13 @@ internal static class PeerReportCodec
             LeaderAddress = ReadText(reader),
             Objection = ReadText(reader),
             Known = [.. Enumerable.Range(0, reader.ReadUInt16()).Select(_ => ReadText(reader))],
-            Route = reader.BaseStream.Position < reader.BaseStream.Length ? ReadRoute(reader) : null,
+            Route = HasMore(reader) ? ReadRoute(reader) : null,
+            Zone = HasMore(reader) && ReadText(reader) is { Length: > 0 } zone ? zone : null,
+            Ordinal = HasMore(reader) && reader.ReadInt32() is >= 0 and var ordinal ? ordinal : null,
         };
     }
+
+    private static bool HasMore(BinaryReader reader) => reader.BaseStream.Position < reader.BaseStream.Length;
 
     private static ProbeRoute ReadRoute(BinaryReader reader)
     {

@@ -8,7 +8,7 @@ namespace RaftKv.Node.Tests.Discovery;
 /// <summary>
 /// A seeded life cycle of a service that only starts and stops replicas: a bootstrap under faults, then scaling, rollouts and moves under writes, and
 /// sometimes a second deployment. It destroys a majority of the voters only through graceful shutdowns with a learner for each. At the end, all
-/// running replicas must form one cluster that has every acknowledged write.
+/// running replicas must form one cluster that has every acknowledged write. Some seeds add a deployment in three zones.
 /// </summary>
 internal sealed class PeersStory(ulong seed) : IDisposable
 {
@@ -39,6 +39,11 @@ internal sealed class PeersStory(ulong seed) : IDisposable
             if (steps > 0 && Random.Chance(0.4))
                 AddSecondDeployment(steps);
             Check();
+            if (steps > 0 && Random.Chance(0.4))
+            {
+                using PlacedPods pods = new(seed);
+                pods.BootstrapAndRollOut();
+            }
         }
         catch (SimulationException e)
         {

@@ -31,13 +31,17 @@ internal sealed class PeersWorld : IDisposable
 
     /// <param name="seed">Decides everything that is random.</param>
     /// <param name="isPlain">Whether there are three voters and no address translation, whatever the seed.</param>
-    public PeersWorld(ulong seed, bool isPlain = false)
+    /// <param name="placement">The zone and the ordinal of each member. By default, they follow <see cref="Preferred"/>.</param>
+    public PeersWorld(ulong seed, bool isPlain = false, Func<NodeId, (string? Zone, int? Ordinal)>? placement = null)
     {
         Random = new SplittableRandom(seed);
         Voters = !isPlain && Random.Chance(0.2) ? 5 : 3;
         IsTranslated = !isPlain && Random.Chance(0.15);
         Discovery = new SimulatedDiscovery(this);
         bool hasOrdinals = Random.Chance(0.5);
+        placement ??= node => hasOrdinals
+            ? (null, (int)node.Value + (Preferred.Contains(node) ? 0 : 1000))
+            : (Preferred.Contains(node) ? $"zone-{node}" : "crowded", null);
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,
@@ -46,8 +50,8 @@ internal sealed class PeersWorld : IDisposable
             Formats = LibraryFormat.With(1, MachineFormatMax),
             OpenMachine = OpenMachine,
             LogBytesKeptMax = Random.Chance(0.5) ? 0 : 1 << 20,
-            OrdinalOf = node => hasOrdinals ? (int)node.Value + (Preferred.Contains(node) ? 0 : 1000) : null,
-            ZoneOf = node => hasOrdinals ? null : Preferred.Contains(node) ? $"zone-{node}" : "crowded",
+            OrdinalOf = node => placement(node).Ordinal,
+            ZoneOf = node => placement(node).Zone,
         });
     }
 

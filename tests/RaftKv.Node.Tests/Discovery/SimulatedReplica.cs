@@ -26,6 +26,8 @@ internal sealed class SimulatedReplica : IPeerPort
             Run = (long)world.Random.NextUInt64(),
             Voters = world.Voters,
             MayFound = true,
+            Zone = world.Cluster.Options.ZoneOf!(node.Id),
+            Ordinal = world.Cluster.Options.OrdinalOf!(node.Id),
             Formats = node.Formats,
             ActivatesFormats = true,
             Bound = BindingFile.Read(node.Disk.Root),

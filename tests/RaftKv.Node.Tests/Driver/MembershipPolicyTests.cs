@@ -25,6 +25,12 @@ public sealed class MembershipPolicyTests
     [InlineData(3, "V::2 V::3 V::4 Lunproven::0", "")]
     [InlineData(3, "V::2 Vunproven::0 Vunproven::3 L::1", "")]
     [InlineData(3, "V:a V:a V:a Lunproven:b", "")]
+    [InlineData(3, "V:a V:a V:b Lunproven:c", "")]
+    [InlineData(3, "V:a Vunproven:a V:b Lunproven:c", "+4 -2")]
+    [InlineData(3, "V:a Vunproven:a V:b Lcrashed:c", "")]
+    [InlineData(3, "V:a Vunproven:a Vunproven:a Lunproven:b Lunproven:c", "")]
+    [InlineData(5, "V:a V:a Vunproven:a V:b V:b Lunproven:b Lunproven:c", "+7 -3")]
+    [InlineData(3, "V:a V:b Vdead:c Lcrashed:c L:a", "+5 -3")]
     [InlineData(3, "V V Vdead Lbehind Lstopping Labsent", "")]
     [InlineData(3, "V V Vgone", "")]
     [InlineData(3, "V Vdead Vdead L L", "")]
@@ -114,6 +120,9 @@ public sealed class MembershipPolicyTests
         MemberReport draining = new(9, IsStopping: false, null) { IsDraining = true, Ordinal = 2 };
         Assert.Equal("010209000000000000000002000000", Convert.ToHexString(draining.Encode()));
         Assert.Equal(draining, MemberReport.Decode(draining.Encode()));
+        MemberReport[] running = [draining with { UptimeTimeouts = 3 }, draining with { UptimeTimeouts = 3, Ordinal = null }];
+        Assert.Equal("0106090000000000000000020000000300", Convert.ToHexString(running[0].Encode()));
+        Assert.Equal(running, running.Select(static report => MemberReport.Decode(report.Encode())));
         Assert.Equal(member, MemberReport.Decode([.. member, 1])!.Encode());
         Assert.Equal(leader, LeaderReport.Decode([.. leader, 1])!.Encode());
         Assert.All(Enumerable.Range(0, member.Length), length => Assert.Null(MemberReport.Decode(member.AsSpan(0, length))));
@@ -143,11 +152,14 @@ public sealed class MembershipPolicyTests
             IsBehind = state is "behind" or "hung",
             BehindTicks = state switch { "behind" => Replace - 1, "hung" => Replace, _ => 0 },
             IsProven = state == "",
+            StableTicks = state == "" ? Remove : Steady,
+            UptimeTicks = state == "" ? Remove : Steady,
+            HasCrashed = state == "crashed",
             IsStopping = state is "stopping" or "released" or "draining" or "killed",
             IsDraining = state is "draining" or "killed",
             StoppingTicks = state == "draining" ? Steady : 0,
             IsReleased = state == "released",
-            FitTicks = state switch { "" or "unproven" => Steady, "new" => Steady - 1, _ => null },
+            FitTicks = state switch { "" or "unproven" or "crashed" => Steady, "new" => Steady - 1, _ => null },
             Zone = parts.ElementAtOrDefault(1),
             Ordinal = parts is [_, _, var ordinal] ? ordinal[0] - '0' : null,
         };

@@ -16,6 +16,9 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     private bool _isStopping;
     private bool _isReleased;
 
+    // The first and the last tick of the current period in which leaders' reports have arrived regularly.
+    private (long Since, long Last)? _contact;
+
     // The learners that existed when a leader last reported that none could be promoted. The list outlives that leader: after a shutdown of the whole
     // cluster, the last voter must not wait for learners that have exited.
     private NodeId[]? _leavingLearners;
@@ -60,7 +63,13 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     {
         IsDraining = _isDraining && !_isStopping,
         Ordinal = _options.Ordinal,
+        UptimeTimeouts = (ushort)Math.Min(ushort.MaxValue, (context.State.Tick - InContactSince) / _options.ElectionTicks),
     };
+
+    private long InContactSince =>
+        _contact is var (since, last) && context.State.Tick - last <= FailureDetector.FailoverTimeouts * _options.ElectionTicks
+            ? since
+            : context.State.Tick;
 
     /// <summary>Notifies the leader immediately that the application has begun to shut down but still uses the member.</summary>
     public void Draining()
@@ -118,6 +127,7 @@ internal sealed class Autopilot(DriverContext context, HandOver handOver, Member
     private void Take(LeaderReport? report)
     {
         _heard = report;
+        _contact = (InContactSince, context.State.Tick);
         _isReleased |= _isStopping && report is { IsReleased: true } && report.Session == _options.Session;
         if (IsAutomatic && report is not null)
             _leavingLearners = report.HasNoSuccessor ? Latest.Learners.ToArray() : null;

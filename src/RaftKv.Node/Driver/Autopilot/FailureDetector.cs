@@ -8,6 +8,9 @@ namespace RaftKv.Node.Driver;
 /// <param name="commit">The commit index at the start of the term.</param>
 internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit)
 {
+    /// <summary>The election timeouts that a change of the leader may take without interrupting the members' records of stability.</summary>
+    public const int FailoverTimeouts = 5;
+
     // Election timeouts for which a member must stay fit to vote before it counts as stable (proven). That is three minutes by default, which is
     // longer than a pod with a failing liveness probe runs.
     private const int ProvenTimeouts = 180;
@@ -17,10 +20,20 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     private readonly Dictionary<NodeId, long> _stoppingSince = [];
     private readonly Dictionary<NodeId, long> _behindSince = [];
     private readonly HashSet<NodeId> _released = [];
+    private readonly HashSet<NodeId> _crashed = [];
+
+    // For how many ticks each member was stable before this term. Otherwise every change of the leader would make all members unproven.
+    private readonly Dictionary<NodeId, long> _inheritedTicks = [];
+
+    // The zones in which a long-running voter has recently shut down, each with its number of voters before that.
+    private readonly Dictionary<string, (int Voters, long Tick)> _vacated = [];
+    private long? _firstTick;
 
     // The commit index of one to two election timeouts ago. A member below it counts as behind. _next holds its replacement.
     private LogIndex _due = commit;
     private (long Tick, LogIndex Commit) _next = (0, commit);
+
+    private long ProvenTicks => (long)ProvenTimeouts * options.ElectionTicks;
 
     /// <summary>Returns a member's latest report, or null.</summary>
     public MemberReport? ReportOf(NodeId member) => _reports.GetValueOrDefault(member);
@@ -31,7 +44,11 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     public void Heard(NodeId member, MemberReport report)
     {
         if (ReportOf(member) is { } known && known.Session != report.Session)
+        {
             Forget(member);
+            if (!known.IsShuttingDown)
+                _crashed.Add(member);
+        }
         if (Phase(report) >= Phase(ReportOf(member)))
             _reports[member] = report;
     }
@@ -43,18 +60,46 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     public MemberView[] Look(RaftStatus status, long nowTick)
     {
         Configuration configuration = status.Configuration;
+        _firstTick ??= nowTick;
         if (nowTick - _next.Tick >= options.ElectionTicks)
             (_due, _next) = (_next.Commit, (nowTick, status.Commit));
         foreach (NodeId gone in _reports.Keys.Union(_behindSince.Keys).Except(configuration.Members()).ToArray())
         {
             Forget(gone);
-            // Unlike the other records, this one survives the member's restart: a voter that restarts before it has caught up is still failing.
+            // Unlike the other records, these survive the member's restart: a voter that restarts before it has caught up is still failing.
             _behindSince.Remove(gone);
+            _crashed.Remove(gone);
         }
         PeerStatus self =
             new(status.Self, PeerState.Replicate, status.Last.Index, default, 0, 0, Active: true, status.Formats) { HasAnswered = true };
-        return [.. status.Peers.Append(self).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
+        MemberView[] members = [.. status.Peers.Append(self).Where(peer => configuration.IsMember(peer.Peer)).OrderBy(peer => peer.Peer)
             .Select(peer => View(peer, configuration, nowTick))];
+        TrackVacatedZones(members, nowTick);
+        return members;
+    }
+
+    private void TrackVacatedZones(MemberView[] members, long nowTick)
+    {
+        foreach (MemberView member in members)
+        {
+            if (member is { Votes: true, IsStopping: true, Zone: { } zone } && member.UptimeTicks >= ProvenTicks)
+                _vacated.TryAdd(zone, (members.Count(other => other.Votes && other.Zone == zone), nowTick));
+        }
+        foreach ((string zone, (int voters, long tick)) in _vacated)
+        {
+            if (nowTick - tick > ProvenTicks || members.Count(member => member is { Votes: true, IsStopping: false } && member.Zone == zone) >= voters)
+                _vacated.Remove(zone);
+        }
+    }
+
+    // A member's own report counts only if the member is steady from the beginning of the term, and only for as long as it stays steady.
+    private long StableTicks(NodeId member, long? steadyTicks, long uptimeTicks, long nowTick)
+    {
+        if (steadyTicks is null)
+            _inheritedTicks.Remove(member);
+        else if (steadyTicks == 0 && nowTick - _firstTick <= FailoverTimeouts * options.ElectionTicks)
+            _inheritedTicks[member] = uptimeTicks;
+        return (steadyTicks ?? 0) + _inheritedTicks.GetValueOrDefault(member);
     }
 
     private MemberView View(PeerStatus peer, Configuration configuration, long nowTick)
@@ -65,6 +110,10 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             && report is { IsShuttingDown: false } && configuration.IncarnationOf(peer.Peer) != 0
             && peer.Formats?.Covers(configuration.Format) == true;
         long? steadyTicks = Track(_fitSince, peer.Peer, isSteady, nowTick);
+        long uptimeTicks = (long)(report?.UptimeTimeouts ?? 0) * options.ElectionTicks;
+        long stableTicks = StableTicks(peer.Peer, steadyTicks, uptimeTicks, nowTick);
+        if (stableTicks >= ProvenTicks)
+            _crashed.Remove(peer.Peer);
         return new MemberView(peer.Peer, MemberKinds.Of(peer.Peer, configuration))
         {
             IsLeader = peer.Peer == options.Self,
@@ -78,7 +127,11 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
             IsReleased = _released.Contains(peer.Peer),
             // Only a member that is responding right now may be promoted.
             FitTicks = peer.SilentTicks <= 2 * options.HeartbeatTicks ? steadyTicks : null,
-            IsProven = steadyTicks >= (long)ProvenTimeouts * options.ElectionTicks,
+            IsProven = stableTicks >= ProvenTicks,
+            StableTicks = stableTicks,
+            UptimeTicks = Math.Max(uptimeTicks, stableTicks),
+            HasCrashed = _crashed.Contains(peer.Peer),
+            IsInVacatedZone = report?.Zone is { } zone && _vacated.ContainsKey(zone),
             Zone = report?.Zone,
             Ordinal = report?.Ordinal,
         };
@@ -102,6 +155,7 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
     {
         _reports.Remove(member);
         _fitSince.Remove(member);
+        _inheritedTicks.Remove(member);
         _stoppingSince.Remove(member);
         _released.Remove(member);
     }

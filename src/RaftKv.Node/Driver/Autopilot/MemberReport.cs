@@ -14,6 +14,7 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
     private const int FixedBytes = 11;
     private const int Stopping = 1;
     private const int Draining = 2;
+    private const int HasUptime = 4;
 
     /// <summary>Whether the member is shutting down but still serves its application's requests, so that it must remain a member.</summary>
     /// <remarks>
@@ -25,17 +26,26 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
     /// <inheritdoc cref="NodeDriverOptions.Ordinal"/>
     public int? Ordinal { get; init; }
 
+    /// <summary>For how many election timeouts this process has been in contact with a leader, apart from elections.</summary>
+    /// <remarks>It has two bytes, because earlier releases take any four bytes after the zone for an ordinal.</remarks>
+    public ushort UptimeTimeouts { get; init; }
+
     public bool IsShuttingDown => IsStopping || IsDraining;
 
     public byte[] Encode()
     {
         int zoneBytes = Math.Min(Zone?.Length ?? 0, byte.MaxValue);
-        byte[] bytes = new byte[FixedBytes + zoneBytes + (Ordinal is null ? 0 : sizeof(int))];
+        byte[] bytes = new byte[FixedBytes + zoneBytes + (Ordinal is null ? 0 : sizeof(int)) + (UptimeTimeouts == 0 ? 0 : sizeof(ushort))];
         (bytes[0], bytes[1], bytes[10]) = (Kind, (byte)((IsStopping ? Stopping : 0) | (IsDraining ? Draining : 0)), (byte)zoneBytes);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(2), Session);
         Encoding.ASCII.GetBytes(Zone.AsSpan(0, zoneBytes), bytes.AsSpan(FixedBytes));
         if (Ordinal is { } ordinal)
             BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(FixedBytes + zoneBytes), ordinal);
+        if (UptimeTimeouts > 0)
+        {
+            bytes[1] |= HasUptime;
+            BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(^sizeof(ushort)), UptimeTimeouts);
+        }
         return bytes;
     }
 
@@ -45,10 +55,14 @@ internal sealed record MemberReport(long Session, bool IsStopping, string? Zone)
         if (bytes.Length < FixedBytes || bytes[0] != Kind || bytes.Length < FixedBytes + bytes[10])
             return null;
         string? zone = bytes[10] == 0 ? null : Encoding.ASCII.GetString(bytes.Slice(FixedBytes, bytes[10]));
+        ReadOnlySpan<byte> rest = bytes[(FixedBytes + bytes[10])..];
+        bool hasOrdinal = BinaryPrimitives.TryReadInt32LittleEndian(rest, out int ordinal);
+        rest = rest[(hasOrdinal ? sizeof(int) : 0)..];
         return new MemberReport(BinaryPrimitives.ReadInt64LittleEndian(bytes[2..]), IsStopping: (bytes[1] & Stopping) != 0, zone)
         {
             IsDraining = (bytes[1] & Draining) != 0,
-            Ordinal = BinaryPrimitives.TryReadInt32LittleEndian(bytes[(FixedBytes + bytes[10])..], out int ordinal) ? ordinal : null,
+            Ordinal = hasOrdinal ? ordinal : null,
+            UptimeTimeouts = (bytes[1] & HasUptime) != 0 && BinaryPrimitives.TryReadUInt16LittleEndian(rest, out ushort uptime) ? uptime : default,
         };
     }
 }

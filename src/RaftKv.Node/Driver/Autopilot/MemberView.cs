@@ -45,6 +45,18 @@ internal sealed record MemberView(NodeId Id, MemberKind Kind)
     /// <summary>Whether the member has been fit to vote for so long that it is unlikely to be in a crash loop.</summary>
     public bool IsProven { get; init; }
 
+    /// <summary>For how many ticks the member has been fit to vote, including the time under earlier leaders.</summary>
+    public long StableTicks { get; init; }
+
+    /// <summary>For how many ticks the member's process has been in contact with a leader, even if it lagged at times.</summary>
+    public long UptimeTicks { get; init; }
+
+    /// <summary>Whether the member has restarted without a graceful shutdown, and has not been proven since.</summary>
+    public bool HasCrashed { get; init; }
+
+    /// <summary>Whether the member's zone has recently lost a vote, because a long-running voter shut down gracefully.</summary>
+    public bool IsInVacatedZone { get; init; }
+
     /// <summary>The member's zone, or null if it has none or has not reported.</summary>
     public string? Zone { get; init; }
 

@@ -19,7 +19,7 @@ internal static class MembershipPolicy
         if (!IsQuorum(members, member => !member.IsAbsent))
             return null;
         return Relieve(members, rules) ?? Grow(members, rules) ?? Shrink(members, rules) ?? Prune(members, rules) ?? StepDown(members)
-            ?? Prefer(members);
+            ?? Prefer(members) ?? TolerateZoneLoss(members, rules);
     }
 
     /// <summary>
@@ -145,6 +145,21 @@ internal static class MembershipPolicy
             ? Spread(members) ?? PreferLowOrdinals(members)
             : null;
 
+    // A bootstrap or a rollout can leave a quorum in one zone, and then no learner is proven yet. So a single swap that ends this state may promote
+    // a learner that is about as old as that zone's youngest voter, or that succeeds a voter of its own zone. If it crashes, a quorum remains.
+    private static MembershipDecision? TolerateZoneLoss(IReadOnlyList<MemberView> members, PolicyRules rules)
+    {
+        MemberView[] voters = [.. members.Where(member => member.Votes)];
+        int tolerated = (voters.Length - 1) / 2;
+        MemberView[] crowded = [.. voters.Where(member => VotersIn(members, member.Zone) > tolerated).OrderBy(member => member.UptimeTicks)];
+        if (crowded.Length != tolerated + 1 || voters.Any(member => member.FitTicks is null || member.Zone is null))
+            return null;
+        MemberView? voter = crowded.FirstOrDefault(member => member is { Kind: MemberKind.Voter, IsLeader: false });
+        MemberView? successor = Successors(members, rules.SteadyTicks).FirstOrDefault(learner => learner is { Zone: not null, HasCrashed: false }
+            && VotersIn(members, learner.Zone) < tolerated && (learner.IsInVacatedZone || 2 * learner.StableTicks > crowded[0].UptimeTicks));
+        return voter is null || successor is null ? null : Swap(voter, successor, $"the quorum would not survive the loss of zone {voter.Zone}");
+    }
+
     // Swaps a voter only for a learner whose zone has at least two fewer voters, so that the swap is never reversed.
     private static MembershipDecision? Spread(IReadOnlyList<MemberView> members)
     {
@@ -179,10 +194,12 @@ internal static class MembershipPolicy
     private static MemberView? NextLeader(IReadOnlyList<MemberView> members) => members
         .Where(member => member is { Kind: MemberKind.Voter, IsLeader: false, FitTicks: not null }).MinBy(member => member.Ordinal ?? int.MaxValue);
 
-    // The learners that can be promoted, best first: by fewest voters in the zone, then proven, then lowest ordinal, then fit for longest.
+    // The learners that can be promoted, best first: those that have not crashed, then by fewest voters in the zone, then proven, then lowest
+    // ordinal, then fit for longest.
     private static IEnumerable<MemberView> Successors(IReadOnlyList<MemberView> members, long steadyTicks, MemberView? without = null) => members
         .Where(member => member.Kind == MemberKind.Learner && member.FitTicks >= steadyTicks)
-        .OrderBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))
+        .OrderBy(member => member.HasCrashed)
+        .ThenBy(member => VotersIn(members, member.Zone) - (without is not null && without.Zone == member.Zone ? 1 : 0))
         .ThenByDescending(member => member.IsProven).ThenBy(member => member.Ordinal ?? int.MaxValue).ThenByDescending(member => member.FitTicks);
 
     private static IEnumerable<MemberView> ProvenSuccessors(IReadOnlyList<MemberView> members, MemberView? without = null) =>

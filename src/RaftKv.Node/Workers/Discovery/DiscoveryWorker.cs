@@ -67,6 +67,8 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
             Run = ThreadScheduler.Instance.NextRandom(),
             Voters = _options.Voters,
             MayFound = _options.MayFound,
+            Zone = _options.Zone,
+            Ordinal = HostOrdinal.Of(Environment.MachineName),
             Formats = _options.Formats,
             ActivatesFormats = _options.ActivatesFormats,
             Address = Address,
