@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
 using Grpc.Core;
+using RaftKv.Calls;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Messages;
 using RaftKv.Commands;
@@ -76,9 +77,12 @@ internal sealed class RemoteLeases(CallRunner calls) : ILeases
 
     private static async Task<LeaseGrantResponse> GrantAsync(Attempt attempt, LeaseGrantRequest request)
     {
+        CallOptions options = ReserveScope.Current == ReserveUse.None
+            ? attempt.Options
+            : attempt.Options.WithHeaders([.. attempt.Options.Headers!, new(SessionWrites.ReserveHeader, "true")]);
         try
         {
-            return await attempt.At.Leases.LeaseGrantAsync(request, attempt.Options).ConfigureAwait(false);
+            return await attempt.At.Leases.LeaseGrantAsync(request, options).ConfigureAwait(false);
         }
         catch (RpcException taken) when (attempt.IsRepeated && Failures.Judge(taken).Error == RaftKvError.LeaseTaken)
         {

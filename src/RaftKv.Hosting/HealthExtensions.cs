@@ -17,7 +17,8 @@ public static class HealthExtensions
     /// <remarks>
     /// <c>raftkv-live</c> is unhealthy if the member has stopped, so the process needs a restart. <c>raftkv-ready</c> is unhealthy until the member
     /// is ready (<see cref="KeyValueStoreStatus.IsReady"/>) and its live settings and replicated objects have caught up. A stopped object fails that
-    /// check, and an object with a warning degrades it. <c>raftkv-quorum</c> contacts the leader, and is degraded while a member is unreachable
+    /// check. It is degraded while the store rejects puts or an object has a warning.
+    /// <c>raftkv-quorum</c> contacts the leader, and is degraded while a member is unreachable
     /// (<see cref="Node.ClusterHealth"/>). Do not use it as a liveness probe, because a restart does not help. With
     /// <see cref="RaftKvOptions.Backup"/>, the additional check <c>raftkv-backup</c> is degraded while backups fail or are overdue. For a store with
     /// a key, the names are <c>raftkv-KEY-live</c> and so on.

@@ -32,6 +32,9 @@ public interface IRaftNode
     /// <inheritdoc cref="RaftNode.Members"/>
     ClusterMembers Members { get; }
 
+    /// <inheritdoc cref="DiskStatus.IsShortOfSpace"/>
+    internal bool IsShortOfSpace => false;
+
     /// <inheritdoc cref="RaftNode.ProposeAsync"/>
     ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default);
 

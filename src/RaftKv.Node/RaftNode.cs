@@ -251,8 +251,10 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     public DiskStatus GetDiskStatus()
     {
         (int flushes, TimeSpan median) = _parts.Host.Metrics.Flushes.Summarize();
-        return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = _parts.IsShortOfRoom || _parts.Host.Disk.IsFull };
+        return new DiskStatus { Flushes = flushes, MedianFlushTime = median, IsShortOfSpace = ((IRaftNode)this).IsShortOfSpace };
     }
+
+    bool IRaftNode.IsShortOfSpace => _parts.IsShortOfRoom || _parts.Host.Disk.IsFull;
 
     /// <inheritdoc cref="Driver.DrainedInput"/>
     internal Task WaitUntilMayCloseAsync() => _parts.WaitUntilMayCloseAsync();

@@ -158,7 +158,7 @@ public sealed class KeyValueStoreOptions
 
     /// <summary>
     /// The store's quota, including its history. At seven eighths of the quota, puts and new leases fail with <see cref="RaftKvError.NoSpace"/> until
-    /// you delete keys and compact the history. The last eighth is reserved for that cleanup.
+    /// you delete keys and compact the history. The last eighth is reserved for that cleanup, and for consumers that drain a queue.
     /// </summary>
     /// <value>
     /// Bytes in use in the store's file. Default 0, for no quota; otherwise at least 1 MiB. Use the same value on all members. Writes that are in
@@ -206,6 +206,7 @@ public sealed class KeyValueStoreOptions
     /// Bytes; 0 for no limit, otherwise at least 1 MiB. The history can exceed it by about two seconds of writes. Default null, which means 256 MiB
     /// in a cluster that was bootstrapped with <see cref="Peers"/>. It also means 256 MiB if the store has no other retention and was smaller than 64
     /// MiB when it got its first replicated object, or was first used by Orleans or FusionCache. Otherwise null means no limit.
+    /// The default is at most half of <see cref="StoreBytesMax"/>, and that history is dropped before a write is rejected for lack of space.
     /// </value>
     [Setting(Min = 1024 * 1024, OrZero = true)]
     public long? HistoryBytesMax { get; init; }

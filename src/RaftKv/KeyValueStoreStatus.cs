@@ -40,6 +40,9 @@ public sealed class KeyValueStoreStatus
     /// <summary>A warning with advice, if old revisions take up most of the store and no retention is configured. Otherwise null.</summary>
     public string? HistoryWarning { get; init; }
 
+    /// <summary>Why this member rejects puts, such as the quota, an alarm or a full disk; or null. The member stays ready meanwhile.</summary>
+    public string? WriteRefusal { get; init; }
+
     /// <summary>
     /// Whether the member's store differs from the majority's. The member rejects requests until the store is rebuilt from another member.
     /// </summary>

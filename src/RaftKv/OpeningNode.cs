@@ -67,6 +67,8 @@ internal sealed class OpeningNode : IRaftNode
 
     public NodeId? Leader => _node?.Leader;
 
+    bool IRaftNode.IsShortOfSpace => _node is { IsShortOfSpace: true };
+
     public Task<RaftKvException?> Stopped => _node?.Stopped ?? StoppedLaterAsync();
 
     public ClusterMembers Members =>

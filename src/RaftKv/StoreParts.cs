@@ -23,6 +23,7 @@ internal sealed class StoreParts
 {
     private readonly KeyValueStoreOptions _options;
     private readonly StoreKeeper _keeper;
+    private readonly WriteAdmission _admission;
     private StoreMetrics? _metrics;
     private long _closingSince;
 
@@ -35,15 +36,16 @@ internal sealed class StoreParts
         Memory = options.DivideMemory();
         // A response is in memory twice: as pairs, and encoded.
         machine.AnswerBytesMax = Memory.AnswerBytes / 2;
-        WriteAdmission guard = new(machine, options.StoreBytesMax);
-        Proposer = new StoreProposer(node, Rules, guard, options.RequestTimeout, Memory.RequestBytes);
-        Alarms = new StoreAlarms(node, machine, Proposer);
         HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
+        StoreSpace space = new(node, machine, options.StoreBytesMax);
+        _admission = new WriteAdmission(node, machine, space, policy);
+        Proposer = new StoreProposer(node, Rules, _admission, options.RequestTimeout, Memory.RequestBytes);
+        Alarms = new StoreAlarms(node, machine, Proposer);
         History = new HistorySize(node, Reader, policy, StoreLog.Of(options));
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupKeeper(node, machine, Reader, Records, new BackupSettings(options, backup));
-        _keeper = new StoreKeeper(node, machine, guard, Proposer, History, options)
+        _keeper = new StoreKeeper(node, machine, space, Proposer, History, options)
         {
             AllowCompaction = Backups is null ? null : Backups.AllowCompaction,
         };
@@ -146,6 +148,7 @@ internal sealed class StoreParts
                 StoreBytes = store?.FileBytes ?? 0,
                 StoreBytesUsed = store?.UsedBytes ?? 0,
                 HistoryWarning = History.Warning,
+                WriteRefusal = _admission.RefusalReason,
                 IsRebuilding = status.IsRebuilding,
                 NotReadyReason = status.NotReadyReason,
                 Health = status.Health,
@@ -186,7 +189,8 @@ internal sealed class StoreParts
         UntilOpenAsync = Node.DemandAsync,
         StoreBytesUsed = () => Machine.Store.UsedBytes,
         ErasureRequested = () => Machine.Erasure.Pending,
-        QuotaBytes = WriteAdmission.QuotaOf(_options.StoreBytesMax),
+        QuotaBytes = StoreSpace.QuotaOf(_options.StoreBytesMax),
+        ReserveBytes = _options.StoreBytesMax - StoreSpace.QuotaOf(_options.StoreBytesMax),
         LimitHistoryAsync = LimitHistoryOfObjectsAsync,
     };
 

@@ -11,6 +11,9 @@ internal static class SessionWrites
     /// <summary>The maximum number of writes in one stream message.</summary>
     public const int BatchWritesMax = 256;
 
+    /// <summary>The header of a lease grant that may use the reserve, like a write with <see cref="SessionWrite.UsesReserve"/>.</summary>
+    public const string ReserveHeader = "raftkv-reserve";
+
     /// <summary>The maximum size of a stream message.</summary>
     public const int BatchBytesMax = 64 * 1024;
 

@@ -1,8 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using Grpc.Core;
+using RaftKv.Calls;
 using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
+using RaftKv.Commands;
 using RaftKv.Etcd.Wire;
 using RaftKv.Node.Threads;
 
@@ -35,6 +37,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
     public async ValueTask<SessionResult> WriteAsync(SessionWrite write, CancellationToken cancellationToken)
     {
         long since = time.GetTimestamp();
+        write.UsesReserve = ReserveScope.Current != ReserveUse.None;
         if (!AreSessionsOff)
         {
             Progress progress = new(this, write);

@@ -3,6 +3,8 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using RaftKv.Audit;
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Etcd.Errors;
 using RaftKv.Etcd.Gateway;
 using RaftKv.Etcd.Members;
@@ -56,7 +58,10 @@ internal sealed class CallGate(
             // This modifies the request, so it follows the check. A denial is then audited as the client sent it.
             if (needsBarrier)
                 ReadBarrierPolicy.Reached(context, request);
-            RequireRoom(request);
+            // A client's writes never count as releases. Those extend the reserve, so any client could then exceed the quota without limit.
+            using ReserveScope? reserve = UsesReserve(context, request) ? new(ReserveUse.Step) : null;
+            if (reserve is null)
+                RequireRoom(request);
             TResponse answer = await call(request, context).ConfigureAwait(false);
             TellSlow(context, time.GetElapsedTime(start));
             measure.Sent(answer);
@@ -134,6 +139,9 @@ internal sealed class CallGate(
             throw EtcdStatus.NoLeader.Error();
         return publication.HoldsCalls ? publication.Serving.WaitAsync(context.CancellationToken) : Task.CompletedTask;
     }
+
+    private static bool UsesReserve(ServerCallContext context, object request) => context is WriteContext { UsesReserve: true }
+        || (request is Wire.LeaseGrantRequest && context.Header(SessionWrites.ReserveHeader) == "true");
 
     // An oversized request skips the quota check, so that it fails as too large and raises no alarm.
     private void RequireRoom(object request)

@@ -13,6 +13,9 @@ internal sealed class WriteContext(ServerCallContext carrier, string method, Wri
 {
     public WriteId Id => id;
 
+    /// <inheritdoc cref="Wire.SessionWrite.UsesReserve"/>
+    public bool UsesReserve { get; init; }
+
     protected override string MethodCore => method;
 
     protected override string HostCore => carrier.Host;

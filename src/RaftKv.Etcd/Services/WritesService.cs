@@ -50,6 +50,6 @@ internal sealed class WritesService(
             result.Txn = await gate.RunAsync(As("/etcdserverpb.KV/Txn"), write.Txn ?? throw Malformed.Error(), _transact).ConfigureAwait(false);
         return result;
 
-        WriteContext As(string method) => new(carrier, method, id, deadline, token);
+        WriteContext As(string method) => new(carrier, method, id, deadline, token) { UsesReserve = write.UsesReserve };
     }
 }

@@ -10,7 +10,8 @@ internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgre
     {
         KeyValueStoreStatus status = store.Status;
         string? obstacle = status.NotReadyReason ?? await FindObstacleAsync(cancellationToken).ConfigureAwait(false);
-        string? warning = objects.Select(static replica => replica.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
+        string? warning = status.WriteRefusal
+            ?? objects.Select(static replica => replica.Warning).FirstOrDefault(static text => text is not null) ?? status.HistoryWarning;
         if (obstacle is null && warning is not null)
             return HealthCheckResult.Degraded(warning);
         return obstacle is null

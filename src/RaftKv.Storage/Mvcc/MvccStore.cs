@@ -175,6 +175,9 @@ public sealed class MvccStore : IDisposable
     /// </returns>
     public bool KeepHeadroom() => _store.KeepHeadroom();
 
+    /// <inheritdoc cref="Pages.FileSpace.HeadroomLeftAfter"/>
+    internal double HeadroomLeftAfter(long bytes) => _store.Space.HeadroomLeftAfter(bytes);
+
     /// <summary>
     /// Lets <see cref="Tidy"/> try again to shrink the file, after a reader prevented it. Call it periodically while the disk is full.
     /// </summary>

@@ -26,6 +26,8 @@ internal sealed class SimulatedRequests(
 
     public ClusterMembers Members => runtime.Members;
 
+    bool IRaftNode.IsShortOfSpace => ((IRaftNode)runtime).IsShortOfSpace;
+
     public ValueTask<CommandResult> ProposeAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken = default) =>
         new(WriteAsync(payload, command => runtime.ProposeAsync(command, cancellationToken)));
 

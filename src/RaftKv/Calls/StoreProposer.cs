@@ -100,7 +100,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         bool isGiven = given.Session != 0;
         if (unjudged is not null)
             rules.Check(unjudged);
-        guard.Admit(command);
+        bool isAdmitted = guard.TryAdmit(command);
         long start = node.Time.GetTimestamp();
         for (int round = 0; ; round++)
         {
@@ -115,6 +115,8 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
                 ReadOnlyMemory<byte> payload = Encode(command, writer, isGiven, ref stamp, ref counted);
                 if (isGiven && stamp.Session == 0)
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
+                if (!isAdmitted)
+                    await guard.WaitForRoomAsync(command, requestTimeout - node.Time.GetElapsedTime(start), cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
                     await RequireAsync(payload.Span[0], cancellationToken).InPlace();
                 if (BeforeProposal is { } delay)

@@ -1,5 +1,7 @@
 using RaftKv.Commands;
 using RaftKv.Housekeeping;
+using RaftKv.Machine;
+using RaftKv.Node;
 
 namespace RaftKv.Calls;
 
@@ -7,33 +9,50 @@ namespace RaftKv.Calls;
 /// Rejects writes that would grow the store while it is full or an alarm is active, before they use a log entry. If this member lags and misses an
 /// alarm, the state machine rejects the write when it is applied.
 /// </summary>
-/// <param name="machine">The state machine.</param>
-/// <param name="bytesMax">The maximum size of the store, or 0 for no limit.</param>
-internal sealed class WriteAdmission(KeyValueStateMachine machine, long bytesMax)
+internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machine, StoreSpace space, HistoryPolicy history)
 {
-    private readonly long _reserve = bytesMax - QuotaOf(bytesMax);
+    private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>Returns the size at which puts are rejected. The rest is reserved for deletes, compaction and writes in flight.</summary>
-    public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
+    // Compacted pages are free on the disk only after two checkpoints. While space is short, one runs every half second.
+    private static readonly TimeSpan DiskDelay = TimeSpan.FromSeconds(2);
 
-    /// <summary>Whether the store has reached its quota.</summary>
-    public bool IsFull => bytesMax > 0 && machine.Store.UsedBytes >= bytesMax - _reserve;
+    // When a write last found history that was about to be dropped, or 0.
+    private long _droppingAt;
 
-    /// <summary>Whether <see cref="Admit"/> rejects puts.</summary>
-    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || IsFull);
+    /// <summary>Whether the quota or an alarm rejects puts.</summary>
+    public bool RefusesPuts => machine.IsOpen && (machine.Alarms.Count > 0 || space.IsFull);
 
-    /// <summary>Whether the store is far enough below its quota to clear the alarm. The margin keeps the alarm from flapping.</summary>
-    public bool HasRoom => bytesMax == 0 || machine.Store.UsedBytes < bytesMax - _reserve - (_reserve / 2);
+    /// <inheritdoc cref="KeyValueStoreStatus.WriteRefusal"/>
+    public string? RefusalReason => RefusesPuts ? Refusal(machine.Alarms is [var alarm, ..] ? alarm.Kind : AlarmKind.NoSpace).Message
+        : node.IsShortOfSpace ? "The disk is nearly full, so this member rejects puts. Delete keys and compact, or free disk space."
+        : null;
 
+    /// <summary>Lets a command use the reserve if the caller is in a <see cref="ReserveScope"/>, and checks that the store has room for it.</summary>
+    /// <returns>False if the caller must call <see cref="WaitForRoomAsync"/> before it proposes the command.</returns>
     /// <exception cref="RaftKvException">The command is rejected, and was not proposed.</exception>
-    public void Admit(StoreCommand command)
+    public bool TryAdmit(StoreCommand command)
     {
-        if (!command.TakesRoom || !machine.IsOpen)
-            return;
-        if (machine.Alarms is [var alarm, ..])
-            throw Refusal(alarm.Kind);
-        if (IsFull)
-            throw Refusal(AlarmKind.NoSpace);
+        if (!machine.IsOpen)
+            return true;
+        if (ReserveScope.Current is not ReserveUse.None and var use && (command is OperationCommand || command.TakesRoom)
+            && node.Status.ActiveFormat.Machine >= MachineFormat.Eighth)
+        {
+            command.Reserve = use;
+        }
+        if (command.TakesRoom && ExpectsRoom(command, machine.Signal.Revision))
+            return false;
+        Require(command);
+        return true;
+    }
+
+    /// <summary>Waits while the leader drops history to make room.</summary>
+    /// <exception cref="RaftKvException">There is still no room. The command was not proposed.</exception>
+    public async ValueTask WaitForRoomAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        (long start, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
+        while (node.Time.GetElapsedTime(start) + PollPause < timeout && ExpectsRoom(command, revision))
+            await Task.WhenAny(Task.Delay(PollPause, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
+        Require(command);
     }
 
     public static RaftKvException Refusal(AlarmKind kind) => kind == AlarmKind.Corrupt
@@ -41,4 +60,38 @@ internal sealed class WriteAdmission(KeyValueStateMachine machine, long bytesMax
             WriteOutcome.NotApplied) { Error = RaftKvError.Storage }
         : new("The store has reached its quota, so puts and new leases are rejected. Delete keys and compact, or raise StoreBytesMax.",
             WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
+
+    private void Require(StoreCommand command)
+    {
+        if (FindObstacle(command) is not { } kind)
+            return;
+        throw kind != AlarmKind.NoSpace || command.Reserve == ReserveUse.None
+            ? Refusal(kind)
+            : new("The store has reached its quota, and has used up the reserve for work that frees space. Compact, or raise StoreBytesMax.",
+                WriteOutcome.NotApplied) { Error = RaftKvError.NoSpace };
+    }
+
+    private AlarmKind? FindObstacle(StoreCommand command)
+    {
+        bool isFull = command.Reserve == ReserveUse.None ? space.IsFull : command.Reserve == ReserveUse.Step && !space.HasReserve();
+        return StoredAlarms.Rejecting(command, machine.Alarms) ?? (isFull && command.TakesRoom ? AlarmKind.NoSpace : null);
+    }
+
+    // Whether the command lacks room now, but may get it because the leader drops the history up to a revision.
+    private bool ExpectsRoom(StoreCommand command, long revision)
+    {
+        bool lacksDisk = command.Reserve == ReserveUse.None && space.IsLeaderDiskShort;
+        if ((!lacksDisk && FindObstacle(command) is null) || node.Status.StopReason is not null
+            || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !history.YieldsToWrites())
+        {
+            return false;
+        }
+        if (Math.Max(1, machine.Store.CompactedRevision) < revision || machine.Store.CompactionPending)
+        {
+            Volatile.Write(ref _droppingAt, node.Time.GetTimestamp());
+            return true;
+        }
+        // If the store has room, the leader is about to clear the alarm.
+        return lacksDisk ? Volatile.Read(ref _droppingAt) is not 0 and var at && node.Time.GetElapsedTime(at) < DiskDelay : space.HasRoom;
+    }
 }

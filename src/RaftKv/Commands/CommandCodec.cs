@@ -46,6 +46,7 @@ internal static class CommandCodec
     private const byte LoadTag = 15;
     private const byte ReadClockTag = 16;
     private const byte EraseTag = 17;
+    private const byte ReserveTag = 18;
 
     private const byte KeepsValueFlag = 2;
     private const byte KeepsLeaseFlag = 4;
@@ -60,7 +61,8 @@ internal static class CommandCodec
         <= PlaceBlobsTag => MachineFormat.Second,
         LoadTag => MachineFormat.Fourth,
         ReadClockTag => MachineFormat.Sixth,
-        _ => MachineFormat.Seventh,
+        EraseTag => MachineFormat.Seventh,
+        _ => MachineFormat.Eighth,
     };
 
     /// <summary>Measures a command before it is written with <see cref="Write(StoreCommand, WireWriter, in SessionStamp)"/>.</summary>
@@ -99,7 +101,7 @@ internal static class CommandCodec
         WireReader reader = new(source);
         command = null;
         byte tag = ReadStart(ref reader, format, out stamp);
-        StoreCommand? read = ReadCommand(ref reader, tag);
+        StoreCommand? read = tag == ReserveTag ? ReadWithReserve(ref reader) : ReadCommand(ref reader, tag);
         if (read is null || !reader.Complete)
             return OperationStatus.InvalidData;
         command = read;
@@ -142,6 +144,16 @@ internal static class CommandCodec
         return ReadTag(ref reader);
     }
 
+    private static StoreCommand? ReadWithReserve(ref WireReader reader)
+    {
+        ReserveUse use = (ReserveUse)reader.Byte();
+        StoreCommand? command = ReadCommand(ref reader, ReadTag(ref reader));
+        if (use is not (ReserveUse.Step or ReserveUse.Release) || command is not (OperationCommand or GrantLeaseCommand))
+            return null;
+        command.Reserve = use;
+        return command;
+    }
+
     private static StoreCommand? ReadCommand(ref WireReader reader, byte tag) => tag switch
     {
         CompactTag => new CompactCommand(reader.Fixed()),
@@ -172,7 +184,7 @@ internal static class CommandCodec
         return Since(tag) <= reader.Format ? tag : (byte)0;
     }
 
-    private static void WriteCommand(WireWriter writer, StoreCommand command, in SessionStamp stamp)
+    private static void WriteStart(WireWriter writer, StoreCommand command, in SessionStamp stamp)
     {
         writer.Byte(MachineFormat.First);
         if (stamp.Session != 0)
@@ -182,6 +194,16 @@ internal static class CommandCodec
             writer.Varint((stamp.Slot * 2) + (stamp.IsNew ? 1 : 0));
             writer.Varint(stamp.Sequence);
         }
+        if (command.Reserve != ReserveUse.None)
+        {
+            Tag(writer, ReserveTag);
+            writer.Byte((byte)command.Reserve);
+        }
+    }
+
+    private static void WriteCommand(WireWriter writer, StoreCommand command, in SessionStamp stamp)
+    {
+        WriteStart(writer, command, stamp);
         switch (command)
         {
             case CompactCommand compact:

@@ -15,6 +15,9 @@ internal abstract class StoreCommand
     /// <summary>Whether the command can permanently grow the store. Such commands are rejected while an alarm is active.</summary>
     public virtual bool TakesRoom => false;
 
+    /// <summary>Whether the command may use the reserve, and so passes the alarm <see cref="AlarmKind.NoSpace"/>.</summary>
+    public ReserveUse Reserve { get; set; }
+
     /// <summary>Called when the command has its response and the sender no longer uses it.</summary>
     public virtual void Answered()
     {
@@ -39,6 +42,7 @@ internal sealed class PutCommand : StoreCommand
     public override void Answered()
     {
         Operation.Set(default, default, PutOptions.Default);
+        Reserve = ReserveUse.None;
         SharedPool<PutCommand>.GiveBack(this);
     }
 }

@@ -36,7 +36,10 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
     public bool HasOtherBound => options.HistoryRevisionsMax > 0 || options.HistoryTimeMax > TimeSpan.Zero;
 
     /// <summary>The limit according to the options alone, or 0 for none. The records may change it.</summary>
-    public long ConfiguredBound => options.HistoryBytesMax ?? (_usesPeers ? DefaultBytesMax : 0);
+    public long ConfiguredBound => options.HistoryBytesMax ?? (_usesPeers ? DefaultBound : 0);
+
+    /// <summary>The default limit, which leaves half of the quota for live data.</summary>
+    public long DefaultBound => options.StoreBytesMax > 0 ? Math.Min(DefaultBytesMax, options.StoreBytesMax / 2) : DefaultBytesMax;
 
     /// <summary>Whether this member has written <see cref="DueRecord"/>.</summary>
     public bool IsRecorded { get; set; }
@@ -62,7 +65,21 @@ internal sealed class HistoryPolicy(IRaftNode node, StoreReader reader, KeyValue
     {
         bool predatesPeers = IsBoundByPeers && ((HasConfiguredMember && !Has(RestoredRecord)) || Has(PredatesPeersRecord));
         long bound = predatesPeers ? 0 : ConfiguredBound;
-        return bound == 0 && HasNoOption && Has(ObjectsRecord) ? DefaultBytesMax : bound;
+        return bound == 0 && HasNoOption && Has(ObjectsRecord) ? DefaultBound : bound;
+    }
+
+    /// <summary>Whether the default limit applies. Nobody has asked for that history, so it is dropped before a write is rejected.</summary>
+    public bool YieldsToWrites()
+    {
+        try
+        {
+            return options.HistoryBytesMax is null && ReadBound() > 0;
+        }
+        catch (RaftKvException)
+        {
+            // The member is stopping, or its store is being rebuilt. Requests report that.
+            return false;
+        }
     }
 
     /// <summary>Returns the record that enables the default limit, or null if a retention is configured or the store is large.</summary>

@@ -27,7 +27,7 @@ internal sealed class HistorySize
     public HistorySize(IRaftNode node, StoreReader reader, HistoryPolicy policy, ILogger logger)
     {
         (_node, _reader, Policy, _logger, _bytesMax) = (node, reader, policy, logger, policy.ConfiguredBound);
-        _stepBytes = _bytesMax == 0 ? 4 * Mebibyte : Math.Min(4 * Mebibyte, _bytesMax / 16);
+        _stepBytes = Math.Min(4 * Mebibyte, (_bytesMax == 0 ? policy.DefaultBound : _bytesMax) / 16);
         _meter = new HistoryMeter(_stepBytes);
     }
 
@@ -49,7 +49,7 @@ internal sealed class HistorySize
     /// <summary>Measures new history on a read thread, if the store is large enough for a limit or a warning to apply.</summary>
     public void Update(long usedBytes)
     {
-        bool matters = BytesMax > 0 ? usedBytes >= Math.Min(BytesMax / 2, WarningBytesMin) : Warns && usedBytes >= WarningBytesMin;
+        bool matters = (BytesMax > 0 || Warns) && usedBytes >= Math.Min((BytesMax > 0 ? BytesMax : Policy.DefaultBound) / 2, WarningBytesMin);
         if (!matters)
             _warning = null;
         else if (Interlocked.Exchange(ref _isMeasuring, 1) == 0)
@@ -81,7 +81,7 @@ internal sealed class HistorySize
     private void Judge(long historyBytes, long usedBytes)
     {
         bool wasOn = _warning is not null;
-        _warning = historyBytes < usedBytes / 4 * (wasOn ? 2 : 3)
+        _warning = usedBytes < WarningBytesMin || historyBytes < usedBytes / 4 * (wasOn ? 2 : 3)
             ? null
             : $"Old revisions take {Math.Min(historyBytes, usedBytes) / Mebibyte} of the store's {usedBytes / Mebibyte} MiB, and no retention is "
                 + "configured. Set HistoryBytesMax (for raftkv serve: --auto-compaction-retention), or compact.";

@@ -8,6 +8,7 @@ namespace RaftKv.Housekeeping;
 /// <summary>
 /// The cluster's alarms. While an alarm is active, every member rejects puts, transactions that contain a put, and new leases. Reads, deletes,
 /// compaction and existing leases keep working. The leader raises an alarm, and clears it when its cause is gone.
+/// Queue consumers keep working under <see cref="AlarmKind.NoSpace"/>.
 /// </summary>
 public sealed class StoreAlarms
 {

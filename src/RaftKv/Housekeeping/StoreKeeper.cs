@@ -15,9 +15,12 @@ internal sealed class StoreKeeper : IDisposable
 {
     private static readonly TimeSpan _interval = TimeSpan.FromSeconds(1);
 
+    // A second of writes can exceed a small quota, and writers wait while history is dropped for them.
+    private static readonly TimeSpan _busyInterval = TimeSpan.FromMilliseconds(50);
+
     private readonly IRaftNode _node;
     private readonly KeyValueStateMachine _machine;
-    private readonly WriteAdmission _guard;
+    private readonly StoreSpace _space;
     private readonly StoreProposer _proposer;
     private readonly TimeSpan _attestationInterval;
     private readonly long _revisionsMax;
@@ -32,15 +35,16 @@ internal sealed class StoreKeeper : IDisposable
     private readonly Lock _lock = new();
     private bool _isBusy;
     private TimeSpan _compactedAt;
+    private (long Revision, long SeenAt) _lastWrite;
 
     // The current term, and the time since which this member has been the leader without finding that the members' states differ.
     private Term _term;
     private TimeSpan _soundSince;
 
     public StoreKeeper(
-        IRaftNode node, KeyValueStateMachine machine, WriteAdmission guard, StoreProposer proposer, HistorySize size, KeyValueStoreOptions options)
+        IRaftNode node, KeyValueStateMachine machine, StoreSpace space, StoreProposer proposer, HistorySize size, KeyValueStoreOptions options)
     {
-        (_node, _machine, _guard, _proposer, _size) = (node, machine, guard, proposer, size);
+        (_node, _machine, _space, _proposer, _size) = (node, machine, space, proposer, size);
         (_attestationInterval, _compactionInterval) = (options.AttestationInterval, options.CompactionInterval);
         (_revisionsMax, _alarmsStay) = (options.HistoryRevisionsMax, options.AlarmsStay);
         _samples = options.HistoryTimeMax > TimeSpan.Zero ? new HistorySamples(options.HistoryTimeMax) : null;
@@ -66,6 +70,10 @@ internal sealed class StoreKeeper : IDisposable
             FoundWitness?.Invoke();
         if (_machine.IsOpen && _node.Status.StopReason is null)
             _size.Update(_machine.Store.UsedBytes);
+        bool leads = _node.Status.LeadingTerm is not null;
+        // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
+        bool isFull = leads && _space.IsFull;
+        bool dropsHistory = leads && (isFull || _space.IsNearlyFull || _space.MustShrink) && _size.Policy.YieldsToWrites();
         lock (_lock)
         {
             TimeSpan now = _time.GetElapsedTime(_start);
@@ -75,19 +83,31 @@ internal sealed class StoreKeeper : IDisposable
                 return;
             if (status.IsStateDisputed || term != _term)
                 (_term, _soundSince) = (term, now);
-            due = _isBusy ? null : (StoreCommand?)DueAlarm(status, now) ?? (StoreCommand?)DueCompaction(now) ?? DueRecord(status);
+            due = _isBusy ? null
+                : DueAlarm(status, now, isFull, dropsHistory) ?? (StoreCommand?)DueCompaction(now, dropsHistory) ?? DueRecord(status);
             _isBusy |= due is not null;
+            if (dropsHistory || (_space.HasQuota && _size.BytesMax > 0))
+                HurryAfterWrites();
         }
         if (due is not null)
             _ = TellAsync(due);
     }
 
-    private ChangeAlarmCommand? DueAlarm(RaftNodeStatus status, TimeSpan now)
+    private void HurryAfterWrites()
+    {
+        if (_lastWrite.Revision != _machine.Signal.Revision)
+            _lastWrite = (_machine.Signal.Revision, _node.Time.GetTimestamp());
+        if (_node.Time.GetElapsedTime(_lastWrite.SeenAt) < _interval)
+            _passes.Change(_busyInterval, _interval);
+    }
+
+    private ChangeAlarmCommand? DueAlarm(RaftNodeStatus status, TimeSpan now, bool isFull, bool dropsHistory)
     {
         if (status.ActiveFormat.Machine < MachineFormat.Second)
             return null;
         IReadOnlyList<StoreAlarm> alarms = _machine.Alarms;
-        if (_guard.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
+        bool mayShrink = dropsHistory && (_machine.Store.CompactedRevision < _machine.Signal.Revision || _machine.Store.CompactionPending);
+        if (isFull && !mayShrink && _space.IsFull && !alarms.Any(alarm => alarm.Kind == AlarmKind.NoSpace))
             return Raise(AlarmKind.NoSpace);
         // Propose the alarm even if it is already active, because members compare their states only while new entries are applied.
         if (status.IsStateDisputed)
@@ -106,12 +126,12 @@ internal sealed class StoreKeeper : IDisposable
     private bool HasGone(AlarmKind kind, TimeSpan now)
     {
         if (kind == AlarmKind.NoSpace)
-            return _guard.HasRoom;
+            return _space.HasRoom;
         long slices = 2 + (_machine.Store.UsedBytes / StoreSlice.SliceBytes);
         return _attestationInterval > TimeSpan.Zero && now - _soundSince > 2 * slices * _attestationInterval;
     }
 
-    private CompactCommand? DueCompaction(TimeSpan now)
+    private CompactCommand? DueCompaction(TimeSpan now, bool dropsHistory)
     {
         long compacted = Math.Max(1, _machine.Store.CompactedRevision);
         long old = 0;
@@ -125,6 +145,9 @@ internal sealed class StoreKeeper : IDisposable
                 old = Math.Max(old, _machine.Signal.Revision - _revisionsMax);
         }
         old = Math.Max(old, _size.DueRevision);
+        // Until writers have to wait, drop only the older half, so that watches that are slightly behind continue.
+        if (dropsHistory && !_machine.Store.CompactionPending)
+            old = Math.Max(old, _space.MustShrink ? _machine.Signal.Revision : (compacted + _machine.Signal.Revision + 1) / 2);
         if (old > compacted && AllowCompaction is not null)
             old = AllowCompaction(old);
         return old > compacted ? new CompactCommand(old) : null;

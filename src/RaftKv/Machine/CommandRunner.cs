@@ -10,6 +10,9 @@ namespace RaftKv.Machine;
 /// <summary>Runs the commands of one batch in order.</summary>
 internal sealed class CommandRunner
 {
+    // A release names the keys that its steps wrote, so its size is a measure of the history that they have left. The factor is generous.
+    private const long HistoryPerReleasedByte = 8;
+
     private readonly MvccWriteTransaction _transaction;
     private readonly SessionTable _sessions;
     private readonly OperationRunner _operations;
@@ -51,6 +54,9 @@ internal sealed class CommandRunner
     /// <summary>Whether a command of the batch may have changed a record.</summary>
     public bool TouchesRecords { get; private set; }
 
+    /// <inheritdoc cref="KeyValueStateMachine.ReserveEarnedBytes"/>
+    public long ReserveEarnedBytes { get; private set; }
+
     /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
     public ErasureRecord? Erasure { get; private set; }
 
@@ -71,8 +77,11 @@ internal sealed class CommandRunner
             (TouchesRecords, Transient) = (true, null);
         if (command is PlaceBlobsCommand or LoadCommand)
             _journal?.Forget();
+        long revision = _transaction.Revision;
         int leaseChanges = Leases.Changes.Count;
         StoreResult result = stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
+        if (command!.Reserve == ReserveUse.Release && _transaction.Revision > revision)
+            ReserveEarnedBytes += HistoryPerReleasedByte * entry.Payload.Length;
         for (; _journal is not null && leaseChanges < Leases.Changes.Count; leaseChanges++)
             _journal.NoteLease(Leases.Changes[leaseChanges], _transaction.Revision);
         return result;
@@ -82,7 +91,7 @@ internal sealed class CommandRunner
     private bool TryPut(in Command entry, out StoreResult result)
     {
         result = default;
-        if (Alarms.Forbidding != 0 || !CommandCodec.TryReadPut(
+        if (Alarms.Current.Count > 0 || !CommandCodec.TryReadPut(
                 entry.Payload, entry.Format, out SessionStamp stamp, out ReadOnlyMemory<byte> key, out ReadOnlyMemory<byte> value)
             || key.Length > MvccStore.KeyBytesMax)
         {
@@ -120,7 +129,7 @@ internal sealed class CommandRunner
 
     private StoreResult Run(StoreCommand command, in Command entry, bool isAwaited, bool isStamped) => command switch
     {
-        { TakesRoom: true } when Alarms.Forbidding is not 0 and var kind => _operations.Refuse(StoreStatus.Alarmed, (long)kind),
+        _ when StoredAlarms.Rejecting(command, Alarms.Current) is { } kind => _operations.Refuse(StoreStatus.Alarmed, (long)kind),
         CompactCommand compact => _transaction.Compact(compact.Revision) switch
         {
             RevisionStatus.Compacted => _operations.Refuse(StoreStatus.Compacted, compact.Revision),

@@ -43,6 +43,7 @@ public sealed class KeyValueStateMachine
     private volatile ErasureRecord _erasure = ErasureRecord.None;
     private readonly AnswerMemory _answers = new();
     private long _recordGeneration;
+    private long _reserveEarnedBytes;
 
     // The size of the commands that were applied since the last checkpoint.
     private long _commandBytes;
@@ -141,6 +142,9 @@ public sealed class KeyValueStateMachine
 
     /// <summary>Increases after a change of records becomes readable, and before the change is acknowledged.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
+
+    /// <summary>By how much the applied commands have extended the reserve (<see cref="ReserveUse.Release"/>). The total is not stored.</summary>
+    internal long ReserveEarnedBytes => Volatile.Read(ref _reserveEarnedBytes);
 
     /// <summary>The last applied reading of the cluster's clock.</summary>
     internal ClockRecord Clock => _clock;
@@ -276,6 +280,7 @@ public sealed class KeyValueStateMachine
                 Interlocked.Increment(ref _recordGeneration);
             (leases, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
             _alarms = runner.Alarms.Current;
+            Volatile.Write(ref _reserveEarnedBytes, _reserveEarnedBytes + runner.ReserveEarnedBytes);
             (erasure, _erasure) = (runner.Erasure, runner.Erasure ?? _erasure);
             (_sessions, _transient, _sessionsOf) = (sessions, runner.Transient, Store);
         }
@@ -360,7 +365,7 @@ public sealed class KeyValueStateMachine
     /// <inheritdoc/>
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
         CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? read) != OperationStatus.Done
-        || read is not OperationCommand run || !run.Operation.Puts;
+        || read is not OperationCommand run || !run.Operation.Puts || FitsHeadroom(run.Reserve, command.Length);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
     /// <param name="writesState">Whether to write that checkpoint.</param>
@@ -412,6 +417,11 @@ public sealed class KeyValueStateMachine
         Signal.Restart(Store.Revision);
         ErasureChanged?.Invoke();
     }
+
+    // A committed put that finds no space blocks the deletions behind it, so some headroom must remain. Steps stop first, so that work that has
+    // begun can finish.
+    private bool FitsHeadroom(ReserveUse use, int bytes) =>
+        use != ReserveUse.None && Store.HeadroomLeftAfter(bytes) >= (use == ReserveUse.Step ? 0.25 : 0.125);
 
     private MvccStore OpenStore() => Load(MvccStore.Open(_directory!, _options));
 

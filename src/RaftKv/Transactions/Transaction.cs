@@ -22,6 +22,7 @@ public sealed class Transaction
         IsReadOnly = success.All(IsRead) && failure.All(IsRead);
         HasTimeToLive = success.Any(Expires) || failure.Any(Expires);
         ReadsPast = success.Any(IsPastRead) || failure.Any(IsPastRead);
+        PutBytesMax = Math.Max(PutBytes(success), PutBytes(failure));
     }
 
     /// <summary>The conditions; with none, the first branch always runs.</summary>
@@ -37,6 +38,9 @@ public sealed class Transaction
     public bool IsReadOnly { get; }
 
     internal bool HasTimeToLive { get; }
+
+    /// <summary>The most bytes of keys and values that the transaction can put.</summary>
+    internal long PutBytesMax { get; }
 
     /// <inheritdoc cref="Operation.ReadsPast"/>
     internal bool ReadsPast { get; }
@@ -68,6 +72,19 @@ public sealed class Transaction
     private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
 
     private static bool IsPastRead(Operation? operation) => operation is { ReadsPast: true };
+
+    private static long PutBytes(IReadOnlyList<Operation> operations)
+    {
+        long bytes = 0;
+        for (int i = 0; i < operations.Count; i++)
+        {
+            if (operations[i] is PutOperation put)
+                bytes += (long)put.Key.Length + put.Value.Length;
+            else if (operations[i] is TransactionOperation nested)
+                bytes += nested.Transaction.PutBytesMax;
+        }
+        return bytes;
+    }
 
     private static bool IsRead(Operation operation) => operation switch
     {

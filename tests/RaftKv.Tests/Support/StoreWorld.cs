@@ -14,16 +14,18 @@ internal sealed class StoreWorld
     private readonly KeyValueStoreOptions _options;
 
     public StoreWorld(
-        ulong seed, long logBytesKeptMax = 1 << 28, KeyValueStoreOptions? options = null, int members = 3, int attestationTicks = 0, int format = 2)
+        ulong seed, long logBytesKeptMax = 1 << 28, KeyValueStoreOptions? options = null, int members = 3, int attestationTicks = 0, int format = 2,
+        int voters = 0, int libraryFormat = 2)
     {
         _options = options ?? new KeyValueStoreOptions();
         Cluster = new SimulatedCluster(new SimulatedClusterOptions
         {
             Seed = seed,
             Members = members,
+            Voters = voters,
             AttestationTicks = attestationTicks,
             OpenMachine = (_, directory) => new KeyValueStateMachine(directory, _files, wakesWatchesInline: true),
-            Formats = new LogFormatRange(LogFormat.First, new LogFormat(2, format)),
+            Formats = new LogFormatRange(LogFormat.First, new LogFormat(libraryFormat, format)),
             ReleaseEntriesMin = 4,
             LogBytesKeptMax = logBytesKeptMax,
         });
@@ -57,6 +59,14 @@ internal sealed class StoreWorld
         Task<T> task = call.AsTask();
         Cluster.RunUntil(() => task.IsCompleted);
         return task.GetAwaiter().GetResult();
+    }
+
+    /// <inheritdoc cref="Run{T}(ValueTask{T})"/>
+    public void Complete(ValueTask call)
+    {
+        Task task = call.AsTask();
+        Cluster.RunUntil(() => task.IsCompleted);
+        task.GetAwaiter().GetResult();
     }
 
     /// <summary>When a key is gone on a member.</summary>

@@ -2,7 +2,7 @@ namespace RaftKv.Storage.Pages;
 
 /// <summary>
 /// Preallocates file space, so that a change that could not be written later is rejected immediately. It also keeps a reserve for deletions and
-/// checkpoints, so that a full disk can be cleared. Only the writer uses this class, under its lock.
+/// checkpoints, so that a full disk can be cleared. Only the writer changes it, under its lock.
 /// </summary>
 /// <remarks>
 /// Without a reserve, nothing is preallocated, and a checkpoint may find the disk full. That can also happen on file systems that do not reserve
@@ -18,6 +18,9 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
     private readonly long _reservePagesMax = (reserveBytes + file.PageSizeBytes - 1) / file.PageSizeBytes;
 
     private bool _keepsHeadroom;
+
+    // The file's length at the last check of the headroom. Other threads use this copy, because the file may be closed.
+    private long _checkedPages;
 
     /// <summary>The number of pages that the file may be truncated to.</summary>
     public uint PagesKept => _reservePagesMax == 0
@@ -35,7 +38,7 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
 
     private long HeadroomPages => Math.Min(HeadroomBytesMax / file.PageSizeBytes, ReservePagesMin + freeList.PageCount / 2);
 
-    private long Available => freeList.FreeCount + file.AllocatedPages - freeList.PageCount;
+    private long Available => AvailableIn(file.AllocatedPages);
 
     private long Growth => Math.Min(Math.Max(16, freeList.PageCount / GrowthDivisor), GrowthBytesMax / file.PageSizeBytes);
 
@@ -65,9 +68,17 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
     public bool KeepHeadroom()
     {
         _keepsHeadroom = true;
-        long missing = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - Available;
-        return missing <= 0 || TryGrow(file.AllocatedPages + missing + Growth) || TryGrow(file.AllocatedPages + missing);
+        long missing = _reservePagesMax == 0 ? 0 : ReservePages + HeadroomPages - AvailableIn(_checkedPages = file.AllocatedPages);
+        if (missing <= 0)
+            return true;
+        bool hasGrown = TryGrow(file.AllocatedPages + missing + Growth) || TryGrow(file.AllocatedPages + missing);
+        _checkedPages = file.AllocatedPages;
+        return hasGrown;
     }
+
+    /// <summary>Estimates the fraction of the headroom that would remain after a write. Any thread may call it.</summary>
+    public double HeadroomLeftAfter(long bytes) =>
+        _reservePagesMax == 0 ? 1 : (AvailableIn(_checkedPages) - ReservePages - (bytes / file.PageSizeBytes)) / (double)HeadroomPages;
 
     /// <summary>Allocates consecutive pages, and ensures that the file has space for them.</summary>
     /// <exception cref="StorageFullException">There is no room for them; none was taken.</exception>
@@ -83,6 +94,8 @@ internal sealed class FileSpace(PageFile file, FreeList freeList, long reserveBy
         freeList.TrimTail();
         throw new StorageFullException($"{file.Name}: the device has no room for {length} consecutive pages.");
     }
+
+    private long AvailableIn(long allocatedPages) => freeList.FreeCount + allocatedPages - freeList.PageCount;
 
     private bool TryGrow(long pageCount)
     {

@@ -1,3 +1,5 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -60,12 +62,15 @@ internal sealed class ItemTaker(QueueKeys keys, WaitEntry place, LeasePool lease
         string moved = ids.Next(delivered.Revision, ItemId.DueTimeOf(id));
         try
         {
+            // Copies of failing items would soon use up the reserve.
+            using ReserveScope ordinary = new(ReserveUse.None);
             Operation[] move = [Operation.Put(keys.Items.Key(moved), delivered.Item.Value), .. keys.Remove(id)];
             return await ClaimAsync(id, moved, delivered.Record, move).InPlace();
         }
-        catch (InvalidRequestException large) when (large.Error == RequestError.RequestTooLarge)
+        catch (Exception large)
+            when (large is InvalidRequestException { Error: RequestError.RequestTooLarge } or RaftKvException { Error: RaftKvError.NoSpace })
         {
-            // The value is too large to move within one request, so deliver the item at its current position.
+            // The value is too large for one request or for the store, so deliver the item at its current position.
             return await ClaimAsync(id, id, delivered.Record, []).InPlace();
         }
     }

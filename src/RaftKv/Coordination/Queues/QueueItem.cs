@@ -1,4 +1,6 @@
 using System.Text;
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -60,7 +62,9 @@ public sealed class QueueItem : Hold
                 "The transaction has an Else branch, but a false condition writes nothing. Wrap it in Operation.Nested.", nameof(transaction));
         }
         Operation[] removal = [_keys.Items.Delete(_id), _keys.Claims.Delete(_id), _keys.Attempts.Delete(_id)];
-        return EndAsync(Transaction.When(transaction.Compares).Then(removal).Then(transaction.Success), cancellationToken);
+        Transaction complete = Transaction.When(transaction.Compares).Then(removal).Then(transaction.Success);
+        bool freesSpace = complete.PutBytesMax < _keys.Items.Key(_id).Length + Value.Length;
+        return EndAsync(complete, freesSpace ? ReserveUse.Release : ReserveUse.Step, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
@@ -79,12 +83,13 @@ public sealed class QueueItem : Hold
         Operation[] writes = IsLastAttempt
             ? _keys.DeadLetter(_id, record)
             : [Operation.Put(_keys.Attempts.Key(_id), record.Write()), delay > TimeSpan.Zero ? _keys.Delay(_id, delay) : _keys.Claims.Delete(_id)];
-        await EndAsync(Transaction.Always(writes), cancellationToken).InPlace();
+        await EndAsync(Transaction.Always(writes), ReserveUse.Step, cancellationToken).InPlace();
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
-    private async ValueTask<bool> EndAsync(Transaction transaction, CancellationToken cancellationToken)
+    private async ValueTask<bool> EndAsync(Transaction transaction, ReserveUse use, CancellationToken cancellationToken)
     {
+        using ReserveScope reserve = new(use);
         KeyMonitor monitor = WaitEntry.Lease.Monitor!;
         monitor.ExpectsDeletion = true;
         try

@@ -1,6 +1,8 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -149,6 +151,7 @@ public sealed class Queues
         HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
         WaitDeadline deadline = new(_time, how.WaitTimeout);
         WaitQueue takers = _line(keys.Takers);
+        using ReserveScope reserve = new(ReserveUse.Step);
         while (true)
         {
             // Only the first waiting consumer searches, so consumers do not compete for the same item.

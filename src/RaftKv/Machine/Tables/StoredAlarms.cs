@@ -13,8 +13,10 @@ internal sealed class StoredAlarms(MvccWriteTransaction transaction, IReadOnlyLi
     /// <summary>The active alarms.</summary>
     public IReadOnlyList<StoreAlarm> Current { get; private set; } = current;
 
-    /// <summary>The kind of the alarm that blocks puts and grants, or 0 if there is none.</summary>
-    public AlarmKind Forbidding => Current.Count == 0 ? 0 : Current[0].Kind;
+    /// <summary>Returns the kind of the alarm that rejects a command, or null if there is none.</summary>
+    public static AlarmKind? Rejecting(StoreCommand command, IReadOnlyList<StoreAlarm> alarms) => alarms.Count == 0 || !command.TakesRoom ? null
+        : command.Reserve == ReserveUse.None ? alarms[0].Kind
+        : alarms.FirstOrDefault(static alarm => alarm.Kind != AlarmKind.NoSpace)?.Kind;
 
     /// <summary>The alarms of a store, by kind and member.</summary>
     public static List<StoreAlarm> ReadAll(MvccStore store)

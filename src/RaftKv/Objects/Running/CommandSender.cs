@@ -1,4 +1,5 @@
 using RaftKv.Calls;
+using RaftKv.Commands;
 using RaftKv.Transactions;
 
 namespace RaftKv.Objects;
@@ -220,6 +221,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             lock (_lock)
                 sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
+            // The snapshot of a checkpoint replaces the commands before it.
+            using ReserveScope? reserve = entry is { IsCheckpoint: true, Follows: > ObjectEntry.HashRequest } ? new(ReserveUse.Step) : null;
             Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
             Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
                 ? Transaction.When(isNew)

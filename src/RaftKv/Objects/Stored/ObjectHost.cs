@@ -38,6 +38,9 @@ internal sealed class ObjectHost
     /// <summary>The size at which the store rejects puts, or 0 for no quota.</summary>
     public required long QuotaBytes { get; init; }
 
+    /// <summary>The bytes beyond <see cref="QuotaBytes"/> that are reserved for work that frees space.</summary>
+    public required long ReserveBytes { get; init; }
+
     /// <summary>
     /// Configures the cluster so that objects do not fill the history. Takes the store's size at the object's first use. Idempotent.
     /// </summary>

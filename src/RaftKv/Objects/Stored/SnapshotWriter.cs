@@ -29,8 +29,10 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
 
     /// <summary>
     /// Whether the store has room for a snapshot in addition to the current one. Exceeding the quota would raise an alarm that blocks all writers.
+    /// So the reserve counts only if they are blocked already.
     /// </summary>
-    public bool HasRoomFor(StateBytes state) => host.RoomBytes > state.Length + (state.Length / 16);
+    public bool HasRoomFor(StateBytes state) =>
+        host.RoomBytes + (host.Proposer.RefusesPuts ? host.ReserveBytes : 0) > state.Length + (state.Length / 16);
 
     /// <summary>Stores a checkpoint's state as the new snapshot, unless a later snapshot exists.</summary>
     /// <param name="checkpoint">The checkpoint's entry.</param>
@@ -47,6 +49,7 @@ internal sealed class SnapshotWriter(ObjectHost host, ObjectKeys keys)
             await host.LimitHistoryAsync(_storeBytes ?? host.StoreBytesUsed()).InPlace();
             _hasLimitedHistory = true;
         }
+        using ReserveScope reserve = new(ReserveUse.Step);
         bool isStored = false;
         try
         {

@@ -1,0 +1,57 @@
+using RaftKv.Node;
+
+namespace RaftKv.Housekeeping;
+
+/// <summary>Compares this member's store with its quota and its disk, and accounts for the reserve.</summary>
+/// <param name="node">The member.</param>
+/// <param name="machine">The state machine, which must be open.</param>
+/// <param name="bytesMax">The maximum size of the store, or 0 for no limit.</param>
+internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, long bytesMax)
+{
+    private readonly long _reserve = bytesMax - QuotaOf(bytesMax);
+    private readonly Lock _lock = new();
+
+    // The size at which the reserve ends, and the extensions that it includes.
+    private long? _reserveEnd;
+    private long _earnedBytes;
+
+    /// <summary>Returns the size at which puts are rejected. The rest is reserved for work that frees space, and for writes in flight.</summary>
+    public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
+
+    public bool HasQuota => bytesMax > 0;
+
+    /// <summary>Whether the store has reached its quota.</summary>
+    public bool IsFull => IsWithin(0);
+
+    /// <summary>Whether the store is close to its quota. The margin covers the differences between the members' files.</summary>
+    public bool IsNearlyFull => IsWithin(_reserve / 4);
+
+    /// <summary>Whether the store is far enough below its quota to clear the alarm. The margin keeps the alarm from flapping.</summary>
+    public bool HasRoom => !IsWithin(_reserve / 2);
+
+    /// <summary>Whether this member leads, and its disk is nearly full. A follower's disk does not limit the cluster.</summary>
+    public bool IsLeaderDiskShort => node.IsShortOfSpace && node.Status.LeadingTerm is not null;
+
+    /// <summary>Whether puts are rejected until the store shrinks.</summary>
+    public bool MustShrink => IsFull || IsLeaderDiskShort || (!HasRoom && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
+
+    /// <summary>Whether the reserve allows another step of work that frees space.</summary>
+    /// <remarks>
+    /// Until a compaction, even such work only adds history, and a long queue adds more than any fixed reserve. So finished work extends the reserve,
+    /// and only work that finishes nothing uses it up. A store that starts above its maximum size gets half a reserve.
+    /// </remarks>
+    public bool HasReserve()
+    {
+        if (!HasQuota)
+            return true;
+        lock (_lock)
+        {
+            (long used, long earned) = (machine.Store.UsedBytes, machine.ReserveEarnedBytes);
+            long extended = _reserveEnd + (earned - _earnedBytes) ?? (used < bytesMax ? bytesMax : long.MaxValue);
+            (_reserveEnd, _earnedBytes) = (Math.Min(extended, Math.Max(bytesMax, used + (_reserve / 2))), earned);
+            return used < _reserveEnd;
+        }
+    }
+
+    private bool IsWithin(long marginBytes) => HasQuota && machine.Store.UsedBytes >= bytesMax - _reserve - marginBytes;
+}
