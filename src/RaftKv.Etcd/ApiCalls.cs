@@ -57,6 +57,7 @@ internal static class ApiCalls
         calls.Add<FactsRequest, FactsResponse>("/raftkv.Facts/Collect", maintenance.CollectFacts);
         calls.Add<EraseRequest, ErasureResponse>("/raftkv.Erasures/Erase", maintenance.Erase);
         calls.Add<ErasureStatusRequest, ErasureResponse>("/raftkv.Erasures/Status", maintenance.GetErasureStatus);
+        calls.Add<DismissRequest, ErasureResponse>("/raftkv.Erasures/Dismiss", maintenance.Dismiss);
     }
 
     public static void AddLeases(CallTable calls, LeaseService leases)

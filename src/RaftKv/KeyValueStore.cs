@@ -473,18 +473,34 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
 
     /// <summary>
     /// Removes everything that was deleted or overwritten before the call from the files of every member, while the cluster keeps serving. This
-    /// discards the whole history, as <see cref="CompactAsync"/> does, and deletes the files that were set aside as damaged.
+    /// discards the whole history, as <see cref="CompactAsync"/> does, and deletes the files that were set aside as damaged. With automatic
+    /// backups, the erasure starts only when the latest changes are saved.
     /// </summary>
-    /// <param name="timeout">How long to wait for the members and the new full backup, which continue afterward. Default 10 minutes.</param>
+    /// <param name="timeout">How long to wait for the members and the backups. The erasure continues afterward. Default 10 minutes.</param>
     /// <param name="cancellationToken">Cancels the wait. The erasure may still happen.</param>
     /// <returns>The progress, when only absent or failing members are left or the timeout has passed.</returns>
     /// <remarks>Each member needs free disk space for a copy of its store. Existing backups are not changed or deleted.</remarks>
     /// <exception cref="RaftKvException">The erasure may not have started, or this member has stopped. It is safe to call again.</exception>
-    public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default)
+    public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        await _parts.Erasure.EraseAsync(timeout, isForced: false, cancellationToken).InPlace();
+
+    /// <summary>
+    /// Erases like <see cref="EraseAsync"/>, but does not wait for the backups. Revisions that are not saved yet can then never be restored.
+    /// </summary>
+    /// <inheritdoc cref="EraseAsync"/>
+    public async Task<ErasureStatus> ForceErasureAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
+        await _parts.Erasure.EraseAsync(timeout, isForced: true, cancellationToken).InPlace();
+
+    /// <summary>Confirms that the files of some <see cref="ErasureStatus.FormerMembers"/> are destroyed, so that no erasure lists them again.</summary>
+    /// <param name="members">The IDs of the former members. Other IDs are ignored.</param>
+    /// <param name="cancellationToken">Cancels the wait. The members may still be dismissed.</param>
+    /// <returns>The progress of the last erasure.</returns>
+    /// <exception cref="RaftKvException">Some members may not have been dismissed. It is safe to call again.</exception>
+    public async Task<ErasureStatus> DismissFormerMembersAsync(IEnumerable<NodeId> members, CancellationToken cancellationToken = default)
     {
-        TimeSpan patience = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout ?? Erasure.StoreErasure.DefaultTimeout;
-        ArgumentOutOfRangeException.ThrowIfLessThan(patience, TimeSpan.Zero, nameof(timeout));
-        return await _parts.Erasure.EraseAsync(patience, cancellationToken).InPlace();
+        ArgumentNullException.ThrowIfNull(members);
+        await _parts.FormerMembers.DismissAsync(members, cancellationToken).InPlace();
+        return await _parts.Erasure.GetStatusAsync(cancellationToken).InPlace();
     }
 
     /// <summary>Returns the progress of the cluster's last erasure, which any member may have started.</summary>

@@ -76,6 +76,13 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         return response;
     }
 
+    private Task<ErasureStatus> ServeErasureAsync(OperatorRequest request, CancellationToken stopping) => request.Operation switch
+    {
+        OperatorRequest.Erase => request.Force ? store.ForceErasureAsync(TimeSpan.Zero, stopping) : store.EraseAsync(TimeSpan.Zero, stopping),
+        OperatorRequest.Dismiss => store.DismissFormerMembersAsync((request.Members ?? []).Select(static id => new Raft.NodeId(id)), stopping),
+        _ => store.GetErasureStatusAsync(stopping),
+    };
+
     private OperatorResponse Respond(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
     {
         switch (request.Operation)
@@ -102,10 +109,8 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
             case OperatorRequest.Compact:
                 store.CompactAsync(request.Revision, stopping).AsTask().GetAwaiter().GetResult();
                 return new OperatorResponse();
-            case OperatorRequest.Erase:
-                return new OperatorResponse { Erasure = ErasureJson.Write(store.EraseAsync(TimeSpan.Zero, stopping).GetAwaiter().GetResult()) };
-            case OperatorRequest.ErasureStatus:
-                return new OperatorResponse { Erasure = ErasureJson.Write(store.GetErasureStatusAsync(stopping).GetAwaiter().GetResult()) };
+            case OperatorRequest.Erase or OperatorRequest.ErasureStatus or OperatorRequest.Dismiss:
+                return new OperatorResponse { Erasure = ErasureJson.Write(ServeErasureAsync(request, stopping).GetAwaiter().GetResult()) };
             case OperatorRequest.Read:
                 return Read(request, connection, stopping);
             case OperatorRequest.Backup:

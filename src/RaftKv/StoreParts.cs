@@ -24,6 +24,8 @@ internal sealed class StoreParts
     private readonly KeyValueStoreOptions _options;
     private readonly StoreKeeper _keeper;
     private readonly WriteAdmission _admission;
+    private readonly ErasureStarter _erasureStarter;
+    private readonly MemberEraser _eraser;
     private StoreMetrics? _metrics;
     private long _closingSince;
 
@@ -45,9 +47,11 @@ internal sealed class StoreParts
         Records = new StoreRecords(Reader, Proposer);
         if (options.Backup is { } backup)
             Backups = new BackupKeeper(node, machine, Reader, Records, new BackupSettings(options, backup));
+        FormerMembers = new FormerMembers(node, Records);
         _keeper = new StoreKeeper(node, machine, space, Proposer, History, options)
         {
             AllowCompaction = Backups is null ? null : Backups.AllowCompaction,
+            Leading = FormerMembers.Trim,
         };
         TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
         GivenLeaseTime = leaseTime == node.Time ? null : leaseTime;
@@ -62,15 +66,17 @@ internal sealed class StoreParts
         Objects = new ObjectHub(HostObjects());
         ObjectOperations = new ObjectOperations(Objects);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
-        Erasure = new StoreErasure(Objects, machine, Backups, Diagnostics, options);
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, Backups, StoreLog.Of(options));
+        _eraser = new MemberEraser(node, machine, Reader, Proposer, options) { Rewritten = () => Backups?.Hurry() };
+        Erasure = new StoreErasure(node, Reader, _erasureStarter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
-            Erasure.Start();
+            FollowErasures();
         node.ReceiveDatagrams(RouteDatagram);
         node.Opened = () =>
         {
             _metrics = new StoreMetrics(machine, Watches, () => Leases.Expired, () => Backups?.Status, options, node.Status.NodeId);
             Leases.Start();
-            Erasure.Start();
+            FollowErasures();
         };
         Completion = FollowNodeAsync();
         // Observed here, so that a failure that nobody awaits raises no UnobservedTaskException.
@@ -113,6 +119,8 @@ internal sealed class StoreParts
     public StoreOperations Operations { get; }
 
     public StoreErasure Erasure { get; }
+
+    public FormerMembers FormerMembers { get; }
 
     /// <inheritdoc cref="KeyValueStore.Completion"/>
     public Task Completion { get; }
@@ -201,6 +209,23 @@ internal sealed class StoreParts
             await Records.ChangeAsync([bound]).InPlace();
     }
 
+    private void FollowErasures()
+    {
+        Machine.ErasureChanged = WakeForErasure;
+        WakeForErasure();
+    }
+
+    private void WakeForErasure()
+    {
+        if (Machine.Erasure.Pending > 0)
+        {
+            Objects.WakeAll();
+            Backups?.Hurry();
+            _erasureStarter.Wake();
+        }
+        _eraser.Wake();
+    }
+
     private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
     {
         if (FactsMessage.Is(datagram.Span))
@@ -254,7 +279,8 @@ internal sealed class StoreParts
         Machine.Signal.Close(new ObjectDisposedException(nameof(KeyValueStore)));
         Leases.Dispose();
         _keeper.Dispose();
-        Erasure.Stop();
+        _erasureStarter.Stop();
+        _eraser.Stop();
         Backups?.Dispose();
         _metrics?.Dispose();
         await Machine.Readers.CloseAsync().InPlace();

@@ -83,8 +83,11 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     public async Task CompactAsync(long revision, CancellationToken cancellationToken) =>
         await (await AnyAsync(cancellationToken).ConfigureAwait(false)).CompactAsync(revision, cancellationToken).ConfigureAwait(false);
 
-    public async Task<string> EraseAsync(CancellationToken cancellationToken) =>
-        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).EraseAsync(cancellationToken).ConfigureAwait(false);
+    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) =>
+        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
+
+    public async Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) =>
+        await (await AnyAsync(cancellationToken).ConfigureAwait(false)).DismissAsync(members, cancellationToken).ConfigureAwait(false);
 
     public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>
         await (await AnyAsync(cancellationToken).ConfigureAwait(false)).GetErasureStatusAsync(cancellationToken).ConfigureAwait(false);

@@ -41,7 +41,10 @@ internal interface IOperatedCluster : IAsyncDisposable
     Task CompactAsync(long revision, CancellationToken cancellationToken);
 
     /// <summary>Starts an erasure, and returns its progress as <see cref="ErasureJson"/>.</summary>
-    Task<string> EraseAsync(CancellationToken cancellationToken);
+    Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken);
+
+    /// <summary>Dismisses former members, and returns the progress of the last erasure as <see cref="ErasureJson"/>.</summary>
+    Task<string> DismissAsync(long[] members, CancellationToken cancellationToken);
 
     /// <summary>Returns the progress of the last erasure as <see cref="ErasureJson"/>.</summary>
     Task<string> GetErasureStatusAsync(CancellationToken cancellationToken);

@@ -92,8 +92,12 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
         WriteAsync(new(OperatorRequest.Compact) { Revision = revision }, cancellationToken);
 
     /// <inheritdoc cref="IOperatedCluster.EraseAsync"/>
-    public async Task<string> EraseAsync(CancellationToken cancellationToken) =>
-        (await WriteAsync(new(OperatorRequest.Erase), cancellationToken).ConfigureAwait(false)).Erasure!;
+    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) =>
+        (await WriteAsync(new(OperatorRequest.Erase) { Force = isForced }, cancellationToken).ConfigureAwait(false)).Erasure!;
+
+    /// <inheritdoc cref="IOperatedCluster.DismissAsync"/>
+    public async Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) =>
+        (await WriteAsync(new(OperatorRequest.Dismiss) { Members = members }, cancellationToken).ConfigureAwait(false)).Erasure!;
 
     /// <inheritdoc cref="IOperatedCluster.GetErasureStatusAsync"/>
     public async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) =>

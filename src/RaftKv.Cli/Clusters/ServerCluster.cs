@@ -105,12 +105,12 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
 
     public Task CompactAsync(long revision, CancellationToken cancellationToken) => Any.CompactAsync(revision, cancellationToken).AsTask();
 
-    public async Task<string> EraseAsync(CancellationToken cancellationToken)
+    public async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken)
     {
         await using RaftKvClient patient = Connect(string.Join(',', named), ErasePatience);
         try
         {
-            return await patient.Administration.EraseAsync(cancellationToken).ConfigureAwait(false);
+            return await patient.Administration.EraseAsync(isForced, cancellationToken).ConfigureAwait(false);
         }
         catch (RaftKvException refusal) when (refusal.Error == RaftKvError.FormatNotActive)
         {
@@ -120,6 +120,9 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
                 refusal);
         }
     }
+
+    public Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) =>
+        Any.Administration.DismissAsync(members, cancellationToken);
 
     public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => Any.Administration.GetErasureStatusAsync(cancellationToken);
 

@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Globalization;
 using System.Text.Json.Nodes;
 using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
@@ -23,27 +24,37 @@ internal static class EraseCommand
             Description = "how many seconds to wait for the members, which continue afterward",
             DefaultValueFactory = static _ => (int)Erasure.StoreErasure.DefaultTimeout.TotalSeconds,
         };
-        Command command = new("erase", "remove deleted and overwritten data from the files of all members") { isSure, looks, wait };
+        Option<bool> force = new("--force") { Description = "do not wait for the backups; unsaved revisions can then never be restored" };
+        Option<string> dismiss = new("--dismiss")
+        {
+            Description = "confirm that the files of members that have left are destroyed, and start no erasure: IDs with commas, or all",
+        };
+        Command command = new("erase", "remove deleted and overwritten data from the files of all members") { isSure, looks, wait, force, dismiss };
         return options.BindWithExitCode(command, async (cluster, parsed, format, cancellationToken) =>
         {
             int seconds = parsed.GetValue(wait) is >= 0 and var given ? given : throw new IOException("--wait takes 0 or more seconds.");
-            JsonObject status = parsed.GetValue(looks)
-                ? await ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false)
-                : await EraseAsync(output, cluster, parsed.GetValue(isSure), TimeSpan.FromSeconds(seconds), cancellationToken).ConfigureAwait(false);
+            JsonObject status = await ((parsed.GetValue(looks), parsed.GetValue(force), parsed.GetValue(dismiss)) switch
+            {
+                (true, false, null) => ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)),
+                (false, false, { } members) => DismissAsync(output, cluster, parsed.GetValue(isSure), members, cancellationToken),
+                (false, var isForced, null) =>
+                    EraseAsync(output, cluster, parsed.GetValue(isSure), isForced, TimeSpan.FromSeconds(seconds), cancellationToken),
+                _ => throw new IOException("Give only one of --status, --force and --dismiss."),
+            }).ConfigureAwait(false);
             output.Report(format, status, (string)status[ErasureJson.Summary]!);
             return (bool)status[ErasureJson.Complete]! ? 0 : 1;
         });
     }
 
     private static async Task<JsonObject> EraseAsync(
-        ToolOutput output, IOperatedCluster cluster, bool isSure, TimeSpan patience, CancellationToken cancellationToken)
+        ToolOutput output, IOperatedCluster cluster, bool isSure, bool isForced, TimeSpan patience, CancellationToken cancellationToken)
     {
-        output.Confirm(isSure, Warning);
-        JsonObject status = await ReadAsync(cluster.EraseAsync(cancellationToken)).ConfigureAwait(false);
+        output.Confirm(isSure, isForced ? $"{Warning} Revisions that are not backed up yet can never be restored." : Warning);
+        JsonObject status = await ReadAsync(cluster.EraseAsync(isForced, cancellationToken)).ConfigureAwait(false);
         TimeProvider time = TimeProvider.System;
         for (long start = time.GetTimestamp(); (bool)status[ErasureJson.Running]! && time.GetElapsedTime(start) < patience;)
         {
-            output.Waiting("the members are erasing their files");
+            output.Waiting((string?)status[ErasureJson.Pending] ?? "the members are erasing their files");
             await Task.Delay(PollPause, time, cancellationToken).ConfigureAwait(false);
             try
             {
@@ -55,6 +66,21 @@ internal static class EraseCommand
             }
         }
         return status;
+    }
+
+    private static async Task<JsonObject> DismissAsync(
+        ToolOutput output, IOperatedCluster cluster, bool isSure, string members, CancellationToken cancellationToken)
+    {
+        JsonObject status = await ReadAsync(cluster.GetErasureStatusAsync(cancellationToken)).ConfigureAwait(false);
+        string[] listed = [.. status[ErasureJson.FormerMembers]?.AsArray().Select(static member => (string)member!["id"]!) ?? []];
+        string[] chosen = members == "all" ? listed : members.Split(',', StringSplitOptions.TrimEntries);
+        if (chosen.Except(listed).FirstOrDefault() is { } unknown)
+            throw new IOException($"'{unknown}' is not the ID of a member that has left. Run raftkv erase --status to list them.");
+        if (chosen.Length == 0)
+            return status;
+        output.Confirm(isSure, $"Erasures will count as complete without these members, so destroy their files first: {string.Join(", ", chosen)}.");
+        long[] ids = Array.ConvertAll(chosen, static id => long.Parse(id, CultureInfo.InvariantCulture));
+        return await ReadAsync(cluster.DismissAsync(ids, cancellationToken)).ConfigureAwait(false);
     }
 
     private static async Task<JsonObject> ReadAsync(Task<string> json) => JsonNode.Parse(await json.ConfigureAwait(false))!.AsObject();

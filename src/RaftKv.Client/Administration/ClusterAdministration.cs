@@ -113,9 +113,14 @@ public sealed class ClusterAdministration
     }
 
     /// <summary>Starts an erasure, and returns its progress as JSON.</summary>
-    internal async Task<string> EraseAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(
-        CallKind.Write, static attempt => attempt.At.Erasures.EraseAsync(new(), attempt.Options).ResponseAsync, "cannot erase", cancellationToken)
-        .ConfigureAwait(false)).Json;
+    internal async Task<string> EraseAsync(bool isForced, CancellationToken cancellationToken) => (await CallExtensionAsync(
+        CallKind.Write, attempt => attempt.At.Erasures.EraseAsync(new() { Force = isForced }, attempt.Options).ResponseAsync, "cannot erase",
+        cancellationToken).ConfigureAwait(false)).Json;
+
+    /// <summary>Dismisses former members, and returns the progress of the last erasure as JSON.</summary>
+    internal async Task<string> DismissAsync(long[] members, CancellationToken cancellationToken) => (await CallExtensionAsync(
+        CallKind.Write, attempt => attempt.At.Erasures.DismissAsync(new() { Members = { members } }, attempt.Options).ResponseAsync,
+        "cannot dismiss former members", cancellationToken).ConfigureAwait(false)).Json;
 
     /// <summary>Returns the progress of the last erasure as JSON.</summary>
     internal async Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => (await CallExtensionAsync(

@@ -73,11 +73,15 @@ internal sealed class MaintenanceService(
     public async Task<FactsResponse> CollectFacts(FactsRequest request, ServerCallContext context) =>
         new() { Json = await store.Diagnostics.CollectAsync(request.WithHashes, context.CancellationToken).ConfigureAwait(false) };
 
-    public async Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) =>
-        new() { Json = ErasureJson.Write(await store.EraseAsync(TimeSpan.Zero, context.CancellationToken).ConfigureAwait(false)) };
+    public Task<ErasureResponse> Erase(EraseRequest request, ServerCallContext context) => DescribeAsync(request.Force
+        ? store.ForceErasureAsync(TimeSpan.Zero, context.CancellationToken)
+        : store.EraseAsync(TimeSpan.Zero, context.CancellationToken));
 
-    public async Task<ErasureResponse> GetErasureStatus(ErasureStatusRequest request, ServerCallContext context) =>
-        new() { Json = ErasureJson.Write(await store.GetErasureStatusAsync(context.CancellationToken).ConfigureAwait(false)) };
+    public Task<ErasureResponse> GetErasureStatus(ErasureStatusRequest request, ServerCallContext context) =>
+        DescribeAsync(store.GetErasureStatusAsync(context.CancellationToken));
+
+    public Task<ErasureResponse> Dismiss(DismissRequest request, ServerCallContext context) =>
+        DescribeAsync(store.DismissFormerMembersAsync(request.Members.Select(static id => new Raft.NodeId(id)), context.CancellationToken));
 
     /// <summary>Does nothing, because the store reclaims space in the background.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
@@ -155,4 +159,7 @@ internal sealed class MaintenanceService(
         using Reservation? turn = await memory.ReserveSortingAsync(context).ConfigureAwait(false);
         return await Task.Run(() => store.Hash(revision), context.CancellationToken).ConfigureAwait(false);
     }
+
+    private static async Task<ErasureResponse> DescribeAsync(Task<ErasureStatus> status) =>
+        new() { Json = ErasureJson.Write(await status.ConfigureAwait(false)) };
 }

@@ -131,6 +131,9 @@ public sealed class NodeDriverOptions
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
     internal Func<LogIndex>? ErasedThrough { get; init; }
 
+    /// <inheritdoc cref="IErasingMachine.RecordRemoval"/>
+    internal Func<NodeId, string?, int, byte[]?>? RecordRemoval { get; init; }
+
     /// <summary>Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLow"/> are then kept for other members.</summary>
     internal Func<bool>? IsLowOnSpace { get; init; }
 

@@ -7,6 +7,12 @@ internal interface IErasingMachine : IStateMachine
 {
     /// <summary>Set by the node before it starts.</summary>
     ILogEraser? Log { get; set; }
+
+    /// <summary>
+    /// Returns a command that records that a member is removed automatically, and so keeps its files. Returns null if the machine format has no such
+    /// command. It is called on the leader's Raft loop, so it must not block.
+    /// </summary>
+    byte[]? RecordRemoval(NodeId member, string? address, int format);
 }
 
 /// <summary>

@@ -21,6 +21,9 @@ internal sealed class DriverSource(
     /// <inheritdoc cref="NodeDriverOptions.ErasedThrough"/>
     public required Func<LogIndex> ErasedThrough { get; init; }
 
+    /// <inheritdoc cref="NodeDriverOptions.RecordRemoval"/>
+    public Func<NodeId, string?, int, byte[]?>? RecordRemoval { get; init; }
+
     /// <exception cref="RaftKvException">The log cannot be repaired.</exception>
     public NodeDriver Open()
     {
@@ -65,6 +68,7 @@ internal sealed class DriverSource(
             StateDamage = () => machine.Damage,
             IsApplyHalted = () => machine.IsHalted,
             ErasedThrough = ErasedThrough,
+            RecordRemoval = RecordRemoval,
             IsLowOnSpace = () => host.Log.IsLowOnSpace,
             LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
             IsShortOfRoom = () => !host.Log.HasRoom || machine.Room is { IsShort: true },

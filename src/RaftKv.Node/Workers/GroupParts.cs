@@ -54,9 +54,13 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
         LogEraser eraser = new(host, id, _log, store, _machine, ownsHost);
-        if (machine is IErasingMachine erasing)
-            erasing.Log = eraser;
-        _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher) { ErasedThrough = () => eraser.ReleaseThrough };
+        IErasingMachine? erasing = machine as IErasingMachine;
+        erasing?.Log = eraser;
+        _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher)
+        {
+            ErasedThrough = () => eraser.ReleaseThrough,
+            RecordRemoval = erasing is null ? null : erasing.RecordRemoval,
+        };
         _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
         _runner.Publish();
         if (options.JoinThrough is not null && !_drivers.IsAdmitted)

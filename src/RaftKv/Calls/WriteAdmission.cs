@@ -39,18 +39,18 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
         {
             command.Reserve = use;
         }
-        if (command.TakesRoom && ExpectsRoom(command, machine.Signal.Revision))
+        if (command.TakesRoom && ExpectsRoom(command, machine.Signal.Revision, waited: TimeSpan.Zero))
             return false;
         Require(command);
         return true;
     }
 
-    /// <summary>Waits while the leader drops history to make room.</summary>
+    /// <summary>Waits while a compaction or a checkpoint makes room.</summary>
     /// <exception cref="RaftKvException">There is still no room. The command was not proposed.</exception>
     public async ValueTask WaitForRoomAsync(StoreCommand command, TimeSpan timeout, CancellationToken cancellationToken)
     {
         (long start, long revision) = (node.Time.GetTimestamp(), machine.Signal.Revision);
-        while (node.Time.GetElapsedTime(start) + PollPause < timeout && ExpectsRoom(command, revision))
+        while (node.Time.GetElapsedTime(start) is var waited && waited + PollPause < timeout && ExpectsRoom(command, revision, waited))
             await Task.WhenAny(Task.Delay(PollPause, node.Time, CancellationToken.None), node.Stopped).WaitAsync(cancellationToken).InPlace();
         Require(command);
     }
@@ -77,9 +77,11 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
         return StoredAlarms.Rejecting(command, machine.Alarms) ?? (isFull && command.TakesRoom ? AlarmKind.NoSpace : null);
     }
 
-    // Whether the command lacks room now, but may get it because the leader drops the history up to a revision.
-    private bool ExpectsRoom(StoreCommand command, long revision)
+    // Whether the command lacks room now, but may get it from a checkpoint, or because the leader drops the history up to a revision.
+    private bool ExpectsRoom(StoreCommand command, long revision, TimeSpan waited)
     {
+        if (waited < DiskDelay && space.AwaitsCheckpoint(command.Reserve))
+            return node.Status.StopReason is null;
         bool lacksDisk = command.Reserve == ReserveUse.None && space.IsLeaderDiskShort;
         if ((!lacksDisk && FindObstacle(command) is null) || node.Status.StopReason is not null
             || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !history.YieldsToWrites())

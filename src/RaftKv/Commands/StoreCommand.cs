@@ -64,7 +64,7 @@ internal sealed class CompactCommand(long revision) : StoreCommand
 /// <summary>A step of an erasure.</summary>
 /// <param name="step">The step.</param>
 /// <param name="revision">The revision that <see cref="ErasureStep.Request"/> returned. Unused in that step.</param>
-/// <param name="member">The member that reports, or 0.</param>
+/// <param name="member">The member that reports, or that repeats a request after the objects' snapshots. Otherwise 0.</param>
 /// <param name="text">The step's text in UTF-8.</param>
 internal sealed class EraseCommand(ErasureStep step, long revision = 0, long member = 0, ReadOnlyMemory<byte> text = default) : StoreCommand
 {

@@ -17,4 +17,7 @@ internal static partial class ErasureLog
 
     [LoggerMessage(263, LogLevel.Warning, "Node {Node} still holds erased data in {Remainder}")]
     public static partial void Remains(ILogger logger, NodeId node, string remainder);
+
+    [LoggerMessage(264, LogLevel.Warning, "Node {Node} delays an erasure until the backups have saved revision {Revision}")]
+    public static partial void AwaitsBackup(ILogger logger, NodeId node, long revision);
 }

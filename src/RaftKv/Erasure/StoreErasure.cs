@@ -1,106 +1,57 @@
-using System.Text;
 using RaftKv.Backups;
 using RaftKv.Calls;
 using RaftKv.Commands;
-using RaftKv.Diagnostics;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Node.Threads;
-using RaftKv.Objects;
+using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Erasure;
 
-/// <summary>Starts an erasure for a caller on this member, and reports its progress. <see cref="MemberEraser"/> does each member's part.</summary>
-internal sealed class StoreErasure
+/// <summary>
+/// Requests an erasure for a caller on this member, and reports its progress. <see cref="ErasureStarter"/> does the leader's part, and
+/// <see cref="MemberEraser"/> each member's.
+/// </summary>
+internal sealed class StoreErasure(IRaftNode node, StoreReader reader, ErasureStarter starter, BackupKeeper? backups, Func<NodeId, string> nameOf)
 {
     /// <summary>How long a caller waits for the members by default.</summary>
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
 
-    private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan ObjectPatience = TimeSpan.FromSeconds(30);
-
-    private readonly ObjectHub _objects;
-    private readonly KeyValueStateMachine _machine;
-    private readonly BackupKeeper? _backups;
-    private readonly StoreDiagnostics _diagnostics;
-    private readonly MemberEraser _eraser;
-
-    public StoreErasure(
-        ObjectHub objects, KeyValueStateMachine machine, BackupKeeper? backups, StoreDiagnostics diagnostics, KeyValueStoreOptions options)
-    {
-        (_objects, _machine, _backups, _diagnostics) = (objects, machine, backups, diagnostics);
-        _eraser = new MemberEraser(Node, machine, Reader, objects.Host.Proposer, options) { Rewritten = () => backups?.Hurry() };
-    }
-
-    private IRaftNode Node => _objects.Host.Node;
-
-    private StoreReader Reader => _objects.Host.Reader;
+    // How long a status query waits for a change of the members to be applied.
+    private static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(1);
 
     // The member's clock may be a fake that an application's test never advances.
-    private TimeProvider Time => Scheduler.Of(Node.Time);
-
-    /// <summary>Begins to follow the erasure's state, once the member is open.</summary>
-    public void Start()
-    {
-        _machine.ErasureChanged = Follow;
-        Follow();
-    }
-
-    /// <inheritdoc cref="MemberEraser.Stop"/>
-    public void Stop() => _eraser.Stop();
+    private readonly TimeProvider _time = Scheduler.Of(node.Time);
 
     /// <inheritdoc cref="KeyValueStore.EraseAsync"/>
-    public async Task<ErasureStatus> EraseAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout, bool isForced, CancellationToken cancellationToken)
     {
-        long revision = await RunAsync(new EraseCommand(ErasureStep.Request), cancellationToken).InPlace();
-        // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
-        List<string> objects = [];
-        await WaitAsync(() => (objects = OldCommands.FindObjects(Reader, revision)).Count == 0, ObjectPatience, cancellationToken).InPlace();
-        if (OldCommands.HasObjects(Reader))
-            revision = await RunAsync(new EraseCommand(ErasureStep.Request), cancellationToken).InPlace();
-        // Compacting unsaved revisions would leave a gap, and nothing newer could be restored until the next full backup.
-        if (_backups is { } backups)
-            await WaitAsync(() => backups.IsPast(revision), backups.Timeout, cancellationToken).InPlace();
-        EraseCommand erase = new(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureText.Join(objects)));
-        await RunAsync(erase, cancellationToken).InPlace();
-        ErasureStatus? status = null;
-        await WaitAsync(() => (status = TryReadStatus() ?? status) is { IsRunning: false }, timeout, cancellationToken).InPlace();
-        return status ?? Reader.Read(ReadStatus);
+        TimeSpan patience = timeout == Timeout.InfiniteTimeSpan ? TimeSpan.MaxValue : timeout ?? DefaultTimeout;
+        ArgumentOutOfRangeException.ThrowIfLessThan(patience, TimeSpan.Zero, nameof(timeout));
+        await starter.RequestAsync(isForced, cancellationToken).InPlace();
+        // Even with a short timeout, the history is compacted when the call returns, unless the backups hold the erasure up.
+        await WaitAsync(status => status.PendingReason is null || status.IsBlockedByBackup, starter.Patience, cancellationToken).InPlace();
+        return await WaitAsync(static status => !status.IsRunning, patience, cancellationToken).InPlace();
     }
 
     /// <inheritdoc cref="KeyValueStore.GetErasureStatusAsync"/>
     public async Task<ErasureStatus> GetStatusAsync(CancellationToken cancellationToken)
     {
-        await Reader.BarrierAsync(cancellationToken).InPlace();
-        return Reader.Read(ReadStatus);
+        await reader.BarrierAsync(cancellationToken).InPlace();
+        return ReadStatus() is { AreMembersChanging: false } settled
+            ? settled
+            : await WaitAsync(static status => !status.AreMembersChanging, ChangePatience, cancellationToken).InPlace();
     }
 
-    private void Follow()
+    private async Task<ErasureStatus> WaitAsync(Func<ErasureStatus, bool> isFinal, TimeSpan patience, CancellationToken cancellationToken)
     {
-        if (_machine.Erasure.Pending > 0)
-        {
-            _objects.WakeAll();
-            _backups?.Hurry();
-        }
-        _eraser.Wake();
-    }
-
-    private async Task<long> RunAsync(EraseCommand command, CancellationToken cancellationToken) =>
-        (await _objects.Host.Proposer.RunAsync(command, cancellationToken).InPlace()).Revision;
-
-    // Checks a condition on a read thread, until it holds or the time has passed.
-    private async Task WaitAsync(Func<bool> condition, TimeSpan patience, CancellationToken cancellationToken)
-    {
-        for (long start = Time.GetTimestamp(); ;)
-        {
-            if (Node.Status.StopReason is { } reason)
-                throw new RaftKvException(reason.Message, WriteOutcome.Unknown, null, reason) { Error = reason.Error };
-            await new ReadThread(Node, cancellationToken);
-            if (condition() || Time.GetElapsedTime(start) >= patience)
-                return;
-            await Task.Delay(PollPause, Time, CancellationToken.None).WaitAsync(cancellationToken).InPlace();
-        }
+        long start = _time.GetTimestamp();
+        ErasureStatus? status = null;
+        await starter.WaitAsync(
+            () => ((status = TryReadStatus() ?? status) is not null && isFinal(status)) || _time.GetElapsedTime(start) >= patience,
+            cancellationToken).InPlace();
+        return status ?? ReadStatus();
     }
 
     // The erasure continues while this member's state is being rebuilt.
@@ -108,7 +59,7 @@ internal sealed class StoreErasure
     {
         try
         {
-            return Reader.Read(ReadStatus);
+            return ReadStatus();
         }
         catch (RaftKvException unreadable) when (unreadable.Error is RaftKvError.Repairing or RaftKvError.Storage)
         {
@@ -116,35 +67,56 @@ internal sealed class StoreErasure
         }
     }
 
-    private ErasureStatus ReadStatus(MvccReadTransaction view)
+    // A removal takes effect when it is appended, but the record of the former member appears only when it is applied. So read in this order.
+    private ErasureStatus ReadStatus()
+    {
+        IReadOnlyList<ClusterMember> current = node.Members.List();
+        RaftNodeStatus status = node.Status;
+        return reader.Read(view => ReadStatus(view, current, status));
+    }
+
+    private ErasureStatus ReadStatus(MvccReadTransaction view, IReadOnlyList<ClusterMember> current, RaftNodeStatus status)
     {
         ErasureRecord erasure = ErasureRecord.Read(view);
-        IReadOnlyList<Raft.NodeId> absent = Node.Status.Health?.Absent ?? [];
+        (bool isPending, long revision) = (erasure.Pending > 0, Math.Max(erasure.Pending, erasure.Revision));
+        ErasureReport? ReportOf(NodeId member) => isPending ? null : ErasureReport.Read(view, member);
         MemberErasure[] members =
         [
-            .. from member in Node.Members.List()
+            .. from member in current
                where member.Kind != MemberKind.Witness
-               let report = ErasureReport.Read(view, member.NodeId)
+               let report = ReportOf(member.NodeId)
                select new MemberErasure
                {
                    NodeId = member.NodeId,
-                   Name = _diagnostics.NameOf(member.NodeId),
+                   Name = nameOf(member.NodeId),
                    IsDone = report is { Step: ErasureStep.Done },
-                   IsAbsent = absent.Contains(member.NodeId),
+                   IsAbsent = status.Health?.Absent.Contains(member.NodeId) == true,
                    Failure = report is { Step: ErasureStep.Working, Text.Length: > 0 } ? report.Text : null,
                    Remainders = report is { Step: ErasureStep.Done } ? ErasureText.Split(report.Text) : [],
                },
         ];
-        BackupErasure? backup = _backups?.Describe(BackupState.Read(view), erasure.Revision);
-        bool hasLeaderFailed = members.Any(member => member.NodeId == Node.Leader && member.Failure is not null);
+        BackupErasure? backup = backups?.Describe(BackupState.Read(view), revision);
+        bool awaitsBackup = isPending && starter.AwaitsBackup(view, revision);
+        bool areMembersChanging = status.Applied < status.Raft.ConfigurationIndex;
+        bool hasLeaderFailed = members.Any(member => member.NodeId == node.Leader && member.Failure is not null);
         return new ErasureStatus
         {
-            Revision = erasure.Revision,
+            Revision = revision,
+            PendingReason = isPending ? DescribeWait(awaitsBackup, backup?.Failure) : null,
+            IsBlockedByBackup = awaitsBackup && backup!.Failure is not null,
             Members = members,
-            Objects = ErasureText.Split(erasure.Objects),
+            FormerMembers = [.. FormerMembers.Read(view).Where(former => current.All(member => member.NodeId != former.NodeId)
+                && ReportOf(former.NodeId) is not { Step: ErasureStep.Done, Text: "" })],
+            AreMembersChanging = areMembersChanging,
+            Objects = isPending ? [] : ErasureText.Split(erasure.Objects),
             Backup = backup,
-            IsRunning = erasure.Revision > 0 && (members.Any(static member => member is { IsDone: false, IsAbsent: false, Failure: null })
-                || (backup is { IsSaved: false, Failure: null } && !hasLeaderFailed)),
+            IsRunning = revision > 0 && (isPending || areMembersChanging || (backup is { IsSaved: false, Failure: null } && !hasLeaderFailed)
+                || members.Any(static member => member is { IsDone: false, IsAbsent: false, Failure: null })),
         };
     }
+
+    private static string DescribeWait(bool awaitsBackup, string? failure) => !awaitsBackup
+        ? "The leader starts the erasure when all replicated objects have stored a snapshot."
+        : "The erasure waits until the latest changes are backed up, because they could never be restored otherwise. To give up those restore "
+            + $"points, run raftkv erase --force, or call ForceErasureAsync.{(failure is null ? "" : $" Saving fails: {failure}")}";
 }

@@ -57,6 +57,9 @@ internal sealed class StoreKeeper : IDisposable
     /// <summary>Given the revision that is due for compaction, returns the revision that may be compacted now. Null allows all of it.</summary>
     public Func<long, long>? AllowCompaction { get; init; }
 
+    /// <summary>Called at each pass while the member is the leader. It must not block.</summary>
+    public required Action<RaftNodeStatus> Leading { get; init; }
+
     /// <summary>Called at each pass while the member is a witness.</summary>
     public Action? FoundWitness { get; set; }
 
@@ -71,6 +74,8 @@ internal sealed class StoreKeeper : IDisposable
         if (_machine.IsOpen && _node.Status.StopReason is null)
             _size.Update(_machine.Store.UsedBytes);
         bool leads = _node.Status.LeadingTerm is not null;
+        if (leads)
+            Leading(_node.Status);
         // Writes continue during the pass. Read this first, so that no alarm is raised before the history was considered.
         bool isFull = leads && _space.IsFull;
         bool dropsHistory = leads && (isFull || _space.IsNearlyFull || _space.MustShrink) && _size.Policy.YieldsToWrites();

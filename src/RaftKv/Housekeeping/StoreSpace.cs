@@ -1,3 +1,4 @@
+using RaftKv.Commands;
 using RaftKv.Node;
 
 namespace RaftKv.Housekeeping;
@@ -18,6 +19,15 @@ internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, l
     /// <summary>Returns the size at which puts are rejected. The rest is reserved for work that frees space, and for writes in flight.</summary>
     public static long QuotaOf(long bytesMax) => bytesMax - (bytesMax / 8);
 
+    /// <summary>Returns the fraction of a full disk's headroom that a put must leave.</summary>
+    /// <remarks>A committed put that finds no space blocks the deletions behind it. Steps stop first, so that work in progress can finish.</remarks>
+    public static double HeadroomMin(ReserveUse use) => use switch
+    {
+        ReserveUse.Step => 0.25,
+        ReserveUse.Release => 0.125,
+        _ => double.PositiveInfinity,
+    };
+
     public bool HasQuota => bytesMax > 0;
 
     /// <summary>Whether the store has reached its quota.</summary>
@@ -34,6 +44,10 @@ internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, l
 
     /// <summary>Whether puts are rejected until the store shrinks.</summary>
     public bool MustShrink => IsFull || IsLeaderDiskShort || (!HasRoom && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
+
+    /// <summary>Whether a full disk is about to reject work that frees space. The next checkpoints return the pages that the work has copied.</summary>
+    public bool AwaitsCheckpoint(ReserveUse use) =>
+        use != ReserveUse.None && node.IsShortOfSpace && machine.Store.HeadroomLeftAfter(0) < 1.25 * HeadroomMin(use);
 
     /// <summary>Whether the reserve allows another step of work that frees space.</summary>
     /// <remarks>

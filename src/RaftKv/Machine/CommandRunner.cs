@@ -60,6 +60,12 @@ internal sealed class CommandRunner
     /// <summary>The state of the erasure, if a command of the batch has changed it.</summary>
     public ErasureRecord? Erasure { get; private set; }
 
+    /// <summary>The new <see cref="KeyValueStateMachine.ErasureCalledAt"/>, if a command of the batch has changed it.</summary>
+    public long? ErasureCalledAt { get; private set; }
+
+    /// <summary>Whether the batch has any step of an erasure.</summary>
+    public bool HasErasureStep { get; private set; }
+
     /// <summary>Runs a command. A command that is invalid in its entry's format changes nothing.</summary>
     /// <param name="entry">The command's log entry.</param>
     /// <param name="isAwaited">Whether a caller on this member waits for the response.</param>
@@ -181,10 +187,12 @@ internal sealed class CommandRunner
     {
         if (erase.Revision > _transaction.Revision)
             return _operations.Refuse(StoreStatus.FutureRevision, erase.Revision);
+        HasErasureStep = true;
         ErasureRecord last = ErasureRecord.Read(_transaction);
         if (erase.Step == ErasureStep.Request)
         {
             _transaction.SkipRevisions(1);
+            ErasureCalledAt = erase.Member == 0 ? _transaction.Revision : ErasureCalledAt;
             (Erasure = last with { Requested = _transaction.Revision }).Write(_transaction);
         }
         else if (erase.Step == ErasureStep.Erase && erase.Revision > last.Revision)

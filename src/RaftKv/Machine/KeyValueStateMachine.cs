@@ -1,5 +1,6 @@
 using System.Buffers;
 using RaftKv.Commands;
+using RaftKv.Erasure;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
@@ -43,6 +44,7 @@ public sealed class KeyValueStateMachine
     private volatile ErasureRecord _erasure = ErasureRecord.None;
     private readonly AnswerMemory _answers = new();
     private long _recordGeneration;
+    private long _erasureCalledAt;
     private long _reserveEarnedBytes;
 
     // The size of the commands that were applied since the last checkpoint.
@@ -152,6 +154,14 @@ public sealed class KeyValueStateMachine
     /// <summary>The last applied state of the erasure.</summary>
     internal ErasureRecord Erasure => _erasure;
 
+    /// <summary>
+    /// The revision of the last request for an erasure that came from a caller. It is not stored, so after a start it is that of any last request.
+    /// </summary>
+    internal long ErasureCalledAt => Volatile.Read(ref _erasureCalledAt);
+
+    /// <summary>Notified after each step of an erasure, and after each change of records, such as the state of the backups.</summary>
+    internal ProgressSignal ErasureProgress { get; } = new();
+
     /// <summary>Called after <see cref="Erasure"/> may have changed. It must only schedule work.</summary>
     internal Action? ErasureChanged { get; set; }
 
@@ -235,6 +245,9 @@ public sealed class KeyValueStateMachine
         ApplyFrom(commands, from, results);
     }
 
+    byte[]? IErasingMachine.RecordRemoval(NodeId member, string? address, int format) =>
+        format < MachineFormat.Second ? null : CommandCodec.Write(new ChangeRecordsCommand([FormerMembers.Add(member, address)])).ToArray();
+
     bool IApplyHints.TakeObserved() => Readers.TakeEntered() | Signal.HasListeners;
 
     // Other commands can touch any number of keys. During a checkpoint or a rewrite, a writer may have to wait.
@@ -248,6 +261,7 @@ public sealed class KeyValueStateMachine
         IReadOnlyCollection<long>? detached;
         ClockRecord clockBefore = _clock;
         ErasureRecord? erasure;
+        bool isProgress;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
         {
@@ -281,6 +295,8 @@ public sealed class KeyValueStateMachine
             (leases, _clock) = (runner.Leases.Changes, runner.Leases.Clock ?? clockBefore);
             _alarms = runner.Alarms.Current;
             Volatile.Write(ref _reserveEarnedBytes, _reserveEarnedBytes + runner.ReserveEarnedBytes);
+            isProgress = runner.HasErasureStep || runner.TouchesRecords;
+            Volatile.Write(ref _erasureCalledAt, runner.ErasureCalledAt ?? _erasureCalledAt);
             (erasure, _erasure) = (runner.Erasure, runner.Erasure ?? _erasure);
             (_sessions, _transient, _sessionsOf) = (sessions, runner.Transient, Store);
         }
@@ -295,6 +311,8 @@ public sealed class KeyValueStateMachine
         Signal.Publish(Store.Revision);
         if (erasure is not null)
             ErasureChanged?.Invoke();
+        if (isProgress)
+            ErasureProgress.Notify();
     }
 
     /// <inheritdoc/>
@@ -365,7 +383,8 @@ public sealed class KeyValueStateMachine
     /// <inheritdoc/>
     public bool MakesRoom(ReadOnlyMemory<byte> command) =>
         CommandCodec.TryRead(command, MachineFormat.Newest, out StoreCommand? read) != OperationStatus.Done
-        || read is not OperationCommand run || !run.Operation.Puts || FitsHeadroom(run.Reserve, command.Length);
+        || read is not OperationCommand run || !run.Operation.Puts
+        || Store.HeadroomLeftAfter(command.Length) >= StoreSpace.HeadroomMin(run.Reserve);
 
     /// <summary>Closes the store. A final checkpoint saves the next start from replaying the log; durability does not depend on it.</summary>
     /// <param name="writesState">Whether to write that checkpoint.</param>
@@ -418,11 +437,6 @@ public sealed class KeyValueStateMachine
         ErasureChanged?.Invoke();
     }
 
-    // A committed put that finds no space blocks the deletions behind it, so some headroom must remain. Steps stop first, so that work that has
-    // begun can finish.
-    private bool FitsHeadroom(ReserveUse use, int bytes) =>
-        use != ReserveUse.None && Store.HeadroomLeftAfter(bytes) >= (use == ReserveUse.Step ? 0.25 : 0.125);
-
     private MvccStore OpenStore() => Load(MvccStore.Open(_directory!, _options));
 
     private MvccStore Load(MvccStore store)
@@ -431,7 +445,9 @@ public sealed class KeyValueStateMachine
         {
             _alarms = StoredAlarms.ReadAll(store);
             using MvccReadTransaction view = store.BeginRead();
-            (_clock, _erasure) = (ClockRecord.Read(view), ErasureRecord.Read(view));
+            ErasureRecord erasure = ErasureRecord.Read(view);
+            Volatile.Write(ref _erasureCalledAt, erasure.Requested);
+            (_clock, _erasure) = (ClockRecord.Read(view), erasure);
             return store;
         }
         catch

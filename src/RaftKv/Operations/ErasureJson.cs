@@ -8,6 +8,8 @@ internal static class ErasureJson
     public const string Complete = "complete";
     public const string Running = "running";
     public const string Summary = "summary";
+    public const string Pending = "pending";
+    public const string FormerMembers = "formerMembers";
 
     public static string Write(ErasureStatus status) => new JsonObject
     {
@@ -15,6 +17,8 @@ internal static class ErasureJson
         [Complete] = status.IsComplete,
         [Running] = status.IsRunning,
         ["members"] = new JsonArray([.. status.Members.Select(Describe)]),
+        [FormerMembers] = new JsonArray([.. status.FormerMembers.Select(Describe)]),
+        [Pending] = status.PendingReason,
         ["objects"] = List(status.Objects),
         ["backup"] = status.Backup is { } backup
             ? new JsonObject { ["saved"] = backup.IsSaved, ["failure"] = backup.Failure, ["olderPrunedAt"] = backup.OlderPrunedAt }
@@ -30,6 +34,8 @@ internal static class ErasureJson
         ["failure"] = member.Failure,
         ["remainders"] = List(member.Remainders),
     };
+
+    private static JsonObject Describe(FormerMember member) => new() { ["id"] = $"{member.NodeId.Value}", ["address"] = member.Address };
 
     private static JsonArray List(IEnumerable<string> texts) => new([.. texts.Select(static text => JsonValue.Create(text))]);
 }

@@ -14,6 +14,7 @@ internal sealed record OperatorRequest(string Operation)
     public const string Compact = "compact";
     public const string Erase = "erase";
     public const string ErasureStatus = "erasure-status";
+    public const string Dismiss = "dismiss";
     public const string Backup = "backup";
     public const string Diagnose = "diagnose";
     public const string ObjectState = "object-state";
@@ -23,6 +24,12 @@ internal sealed record OperatorRequest(string Operation)
     public MembershipOrder? Order { get; init; }
 
     public long Member { get; init; }
+
+    /// <summary>The former members to dismiss.</summary>
+    public long[]? Members { get; init; }
+
+    /// <summary>Whether an erasure starts without waiting for the backups.</summary>
+    public bool Force { get; init; }
 
     /// <summary>The key, or the start of the range.</summary>
     public ReadOnlyMemory<byte> Key { get; init; }

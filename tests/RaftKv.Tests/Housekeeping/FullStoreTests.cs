@@ -193,12 +193,16 @@ public sealed class FullStoreTests
     private int Fill(int itemBytes)
     {
         int count = 0;
-        AssertRefused(() =>
+        // A checkpoint or the compaction may make room for some more items.
+        for (int before = -1; count > before; Compact())
         {
-            for (; count < 5000; count++)
-                _world.Complete(Store.Queues.EnqueueAsync(Queue, Incompressible.Bytes(itemBytes)));
-        });
-        Compact();
+            before = count;
+            AssertRefused(() =>
+            {
+                for (; count < 5000; count++)
+                    _world.Complete(Store.Queues.EnqueueAsync(Queue, Incompressible.Bytes(itemBytes)));
+            });
+        }
         return count;
     }
 

@@ -1,3 +1,4 @@
+using RaftKv.Node.Persistence;
 using RaftKv.Raft;
 using RaftKv.Raft.Membership;
 
@@ -48,7 +49,7 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
         Assess(members, status);
         Report(members, status.Configuration, isSettled);
         if (_rules is not null && isSettled && handOver.Target == NodeId.None && MembershipPolicy.Decide(members, _rules) is { } decision)
-            CarryOut(decision);
+            CarryOut(decision, status.Configuration);
     }
 
     private void Assess(MemberView[] members, RaftStatus status)
@@ -107,12 +108,25 @@ internal sealed class LeaderAutopilot(DriverContext context, HandOver handOver)
     }
 
     // If the core rejects the decision, the next tick decides again.
-    private void CarryOut(MembershipDecision decision)
+    private void CarryOut(MembershipDecision decision, Configuration configuration)
     {
+        if (!decision.Removed.All(member => TryRecordRemoval(member, configuration)))
+            return;
         bool isTaken = decision.NextLeader != NodeId.None
             ? handOver.Attempt(context.Core, decision.NextLeader)
             : context.Core.ChangeMembership(decision.Steps()).Status == ChangeStatus.Appended;
         if (isTaken)
             context.Observer.MembershipDecided(decision.Words);
+    }
+
+    // The record precedes the change in the log, so no removal can be committed without it.
+    private bool TryRecordRemoval(NodeId member, Configuration configuration)
+    {
+        if (_options.RecordRemoval?.Invoke(member, configuration.AddressOf(member), configuration.Format.Machine) is not { } command)
+            return true;
+        Memory<byte> envelope = CommandEnvelope.Copy(command, new byte[CommandEnvelope.HeaderBytes + command.Length]);
+        // No caller waits for the result.
+        CommandEnvelope.Seal(envelope.Span, NodeId.None, session: 0, requestId: 0);
+        return context.Core.Propose(requestId: 0, envelope).Status == ProposeStatus.Appended;
     }
 }

@@ -91,9 +91,6 @@ internal sealed class BackupKeeper : IDisposable
             _isWanted = true;
     }
 
-    /// <summary>Whether a compaction up to a revision has no reason to wait: the revision is saved, or the backups are failing.</summary>
-    public bool IsPast(long revision) => ReadState() is var state && (state.Last?.Revision >= revision || state.Failure is not null);
-
     /// <summary>Describes what the erasure at a revision means for the backups.</summary>
     public BackupErasure Describe(BackupState state, long erasure)
     {

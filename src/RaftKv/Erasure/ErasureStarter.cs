@@ -1,0 +1,174 @@
+using System.Globalization;
+using System.Text;
+using Microsoft.Extensions.Logging;
+using RaftKv.Backups;
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Node;
+using RaftKv.Node.Threads;
+using RaftKv.Objects;
+using RaftKv.Records;
+using RaftKv.Storage.Mvcc;
+
+namespace RaftKv.Erasure;
+
+/// <summary>
+/// On the leader, turns a request into an erasure once the objects and the backups are ready. Every step can be repeated, so the next leader
+/// continues if this one fails.
+/// </summary>
+internal sealed class ErasureStarter(
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, BackupKeeper? backups, ILogger logger)
+{
+    /// <summary>How long an erasure waits for the snapshots of objects.</summary>
+    public static readonly TimeSpan ObjectPatience = TimeSpan.FromSeconds(30);
+
+    // Holds the revision of the last forced request.
+    private const string ForcedRecord = "raftkv/forced-erasure";
+
+    // Changes of the leader, of the members' health and of objects are not signaled.
+    private static readonly TimeSpan RecheckPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan BackupRetryPause = TimeSpan.FromSeconds(5);
+
+    // The member's clock may be a fake that an application's test never advances.
+    private readonly TimeProvider _time = Scheduler.Of(node.Time);
+    private readonly Lock _lock = new();
+    private bool _isRunning;
+    private volatile bool _isStopped;
+    private long _ownRequest;
+
+    /// <summary>How long an erasure can take to start while the backups work.</summary>
+    public TimeSpan Patience => ObjectPatience + (backups?.Timeout ?? TimeSpan.Zero);
+
+    private bool IsPending => !_isStopped && node.Status.StopReason is null && machine.Erasure.Pending > 0;
+
+    // Before format 8, the leader may run a release that leaves this work to the caller's member.
+    private bool IsResponsible => IsPending && (node.Status.LeadingTerm is not null
+        || (node.Status.ActiveFormat.Machine < MachineFormat.Eighth && Volatile.Read(ref _ownRequest) > machine.Erasure.Revision));
+
+    /// <summary>Requests an erasure, and returns the request's revision.</summary>
+    public async Task<long> RequestAsync(bool isForced, CancellationToken cancellationToken)
+    {
+        long revision = (await proposer.RunAsync(new EraseCommand(ErasureStep.Request), cancellationToken).InPlace()).Revision;
+        lock (_lock)
+            _ownRequest = Math.Max(_ownRequest, revision);
+        if (isForced)
+        {
+            RecordChange forced = new() { Name = ForcedRecord, Value = KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture)) };
+            await proposer.RunAsync(new ChangeRecordsCommand([forced]), cancellationToken).InPlace();
+        }
+        return revision;
+    }
+
+    /// <summary>Whether an erasure at a revision must wait, because it would compact revisions that the backups can still save.</summary>
+    public bool AwaitsBackup(MvccReadTransaction view, long revision)
+    {
+        if (backups is null || IsForced(view))
+            return false;
+        BackupState state = BackupState.Read(view);
+        // After a gap, the backups resume with a new full backup, so waiting for a failing target would save none of these revisions.
+        bool hasGap = state.Last is null || state.Last.Revision < view.CompactedRevision;
+        return (state.Last?.Revision ?? 0) < revision && !(hasGap && state.Failure is not null);
+    }
+
+    /// <summary>Checks a condition on a read thread whenever the erasure may have progressed, until it holds.</summary>
+    /// <exception cref="RaftKvException">The member has stopped.</exception>
+    public async Task WaitAsync(Func<bool> condition, CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            if (node.Status.StopReason is { } reason)
+                throw new RaftKvException(reason.Message, WriteOutcome.Unknown, null, reason) { Error = reason.Error };
+            await new ReadThread(node, cancellationToken);
+            Task progress = machine.ErasureProgress.Next;
+            if (condition())
+                return;
+            await Task.WhenAny(progress, Task.Delay(RecheckPause, _time, CancellationToken.None)).WaitAsync(cancellationToken).InPlace();
+        }
+    }
+
+    /// <summary>Starts the work if a request is pending. Does not block.</summary>
+    public void Wake()
+    {
+        lock (_lock)
+        {
+            if (_isRunning || !IsPending)
+                return;
+            _isRunning = true;
+        }
+        _ = RunAsync();
+    }
+
+    public void Stop() => _isStopped = true;
+
+    // The erasure compacts the forced request's revision, and so does a restore. The record then no longer applies.
+    private static bool IsForced(MvccReadTransaction view) => view.GetBlob(BlobNames.Record(KeyRange.Bytes(ForcedRecord))) is { } blob
+        && long.TryParse(StoredRecords.Read(ForcedRecord, blob).Value.Span, CultureInfo.InvariantCulture, out long revision)
+        && revision > view.CompactedRevision;
+
+    private async Task RunAsync()
+    {
+        while (Continues())
+        {
+            try
+            {
+                await WaitAsync(() => IsResponsible || !IsPending).InPlace();
+                if (IsResponsible)
+                    await StartAsync().InPlace();
+            }
+            catch (Exception failure)
+            {
+                // Requests already report a missing leader, or a member that is being repaired.
+                if (failure is not RaftKvException && !_isStopped)
+                    ErasureLog.Failed(logger, node.Status.NodeId, failure.Message, failure);
+                await Task.Delay(failure is RaftKvException ? RecheckPause : BackupRetryPause, _time).InPlace();
+            }
+        }
+    }
+
+    private bool Continues()
+    {
+        lock (_lock)
+            return _isRunning = IsPending;
+    }
+
+    private async Task StartAsync()
+    {
+        // A new leader may not have applied its predecessor's last step yet.
+        await node.ReadBarrierAsync().InPlace();
+        (long start, long call) = (_time.GetTimestamp(), 0);
+        List<string> objects = [];
+        await WaitAsync(() => !IsResponsible
+            || (objects = OldCommands.FindObjects(reader, call = machine.ErasureCalledAt)).Count == 0
+            || _time.GetElapsedTime(start) >= ObjectPatience).InPlace();
+        // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
+        if (IsResponsible && OldCommands.HasObjects(reader))
+            await ProposeAsync(new EraseCommand(ErasureStep.Request, member: node.Status.NodeId.Value)).InPlace();
+        long revision = machine.Erasure.Requested;
+        // The erasure would also count for a call that has arrived meanwhile, so the objects must be checked for that call first.
+        if (machine.ErasureCalledAt != call || !await WaitForBackupAsync(revision).InPlace())
+            return;
+        await ProposeAsync(new EraseCommand(ErasureStep.Erase, revision, text: Encoding.UTF8.GetBytes(ErasureText.Join(objects)))).InPlace();
+    }
+
+    // Returns false if another member has taken over.
+    private async Task<bool> WaitForBackupAsync(long revision)
+    {
+        (long retriedAt, bool isReady, bool hasWarned) = (_time.GetTimestamp(), false, false);
+        await WaitAsync(() =>
+        {
+            if (!IsResponsible || (isReady = !reader.Read(view => AwaitsBackup(view, revision))))
+                return true;
+            if (_time.GetElapsedTime(retriedAt) < BackupRetryPause)
+                return false;
+            if (!hasWarned)
+                ErasureLog.AwaitsBackup(logger, node.Status.NodeId, revision);
+            (retriedAt, hasWarned) = (_time.GetTimestamp(), true);
+            backups!.Hurry();
+            return false;
+        }).InPlace();
+        return isReady;
+    }
+
+    private async Task ProposeAsync(EraseCommand command) => StoreProposer.Accept(await proposer.TellAsync(command).InPlace());
+}
