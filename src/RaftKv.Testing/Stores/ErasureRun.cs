@@ -82,7 +82,7 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
             throw new SimulationException(found);
     }
 
-    /// <summary>Whether every sound member has finished the last erasure.</summary>
+    /// <summary>Whether every sound member has finished the last erasure that was requested, even if its caller has crashed.</summary>
     public bool IsSettled()
     {
         if (workload.SoundMembers().FirstOrDefault() is not { } any)
@@ -90,7 +90,7 @@ internal sealed class ErasureRun(KeyValueWorkload workload)
         // The watches learn of a revision without changes only with the next change.
         if (Machine(any).Erasure.Requested == Machine(any).Store.Revision && !_isWriting)
             workload.Guard(WriteAsync(any));
-        return Revision == 0 || workload.SoundMembers().All(IsDone);
+        return Machine(any).Erasure.Pending == 0 && (Revision == 0 || workload.SoundMembers().All(IsDone));
     }
 
     public IEnumerable<string> Judge() => workload.SoundMembers().SelectMany(node => Search(node, Machine(node).Erasure.Revision));

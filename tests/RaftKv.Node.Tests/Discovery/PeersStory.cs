@@ -20,6 +20,8 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     private readonly PeersWorld _world = new(seed);
     private readonly List<SimulatedNode> _volumes = [];
     private readonly HashSet<NodeId> _destroyed = [];
+    private readonly HashSet<NodeId> _everMembers = [];
+    private readonly HashSet<NodeId> _removedByOperator = [];
     private readonly List<Task<PutResult>> _writes = [];
     private Configuration? _members;
     private int _interruptions;
@@ -123,7 +125,10 @@ internal sealed class PeersStory(ulong seed) : IDisposable
         else if (Any() is { } replica)
             Fail(replica);
         if (step >= 8 && _members is { Learners: [var learner, ..] } && Random.Chance(0.5))
+        {
+            _removedByOperator.Add(learner);
             _world.Cluster.Leader?.Change(MembershipChange.Remove(learner));
+        }
         _world.Run(Random.Next(Random.Chance(0.1) ? 40_000 : 4000));
         if (Random.Chance(0.5))
             Settle();
@@ -343,7 +348,10 @@ internal sealed class PeersStory(ulong seed) : IDisposable
     private void Ticked()
     {
         if (_world.Cluster.Leader is { Driver.Status: var status } && status.Commit >= status.ConfigurationIndex)
+        {
             _members = status.Configuration;
+            _everMembers.UnionWith(_members.Members());
+        }
         if (_world.Running.FirstOrDefault(static replica => !replica.Node.IsWorking && !replica.IsStopping) is { } stopped)
             throw new SimulationException($"Member {stopped.Node.Id} stopped: {stopped.Node.Driver!.StopReason}");
 
@@ -392,5 +400,17 @@ internal sealed class PeersStory(ulong seed) : IDisposable
             if (acknowledged.Except(stored.Select(static pair => pair.KeyText)).Any() || stored.Any(static pair => pair.Version != 1))
                 throw new SimulationException($"Member {replica.Node.Id} lacks an acknowledged write, or has one twice.");
         }
+
+        RequireErasureToNameAllCopies();
+    }
+
+    private void RequireErasureToNameAllCopies()
+    {
+        Task<ErasureStatus> reading = _world.Running[0].Store.GetErasureStatusAsync();
+        _world.RunUntil(() => reading.IsCompleted, "the status of erasures is read");
+        NodeId[] unnamed = [.. _everMembers.Except(_removedByOperator).Except(reading.Result.Members.Select(static member => member.NodeId))
+            .Except(reading.Result.FormerMembers.Select(static member => member.NodeId))];
+        if (unnamed.Length > 0)
+            throw new SimulationException($"Member {unnamed[0]} has left automatically, but an erasure would not name it.");
     }
 }

@@ -128,7 +128,7 @@ public sealed class FullStoreTests
         Open(members, bytesMax);
         UseDefaultHistoryLimit();
         if (bytesMax == 0)
-            LimitDisk();
+            LimitDisk(mebibytes: 4);
         byte[] value = Incompressible.Bytes(bytesMax == 0 ? 5000 : 50_000);
         for (int i = 0; i < liveValues; i++)
             _world.Run(Store.PutAsync($"live/{i}", value));
@@ -181,7 +181,7 @@ public sealed class FullStoreTests
     private void Open(int members = 1, long bytesMax = BytesMax, int format = MachineFormat.Newest) =>
         _world = new StoreWorld(seed: 1, options: new KeyValueStoreOptions { StoreBytesMax = bytesMax }, members: members, format: format);
 
-    private void LimitDisk() => Member.Disk.CapacityBytes = Member.Disk.UsedBytes + (4 << 20);
+    private void LimitDisk(int mebibytes = 8) => Member.Disk.CapacityBytes = Member.Disk.UsedBytes + (mebibytes << 20);
 
     // Simulated members have configured IDs, so they cannot get the default from Peers.
     private void UseDefaultHistoryLimit()
