@@ -491,7 +491,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     public async Task<ErasureStatus> ForceErasureAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await _parts.Erasure.EraseAsync(timeout, isForced: true, cancellationToken).InPlace();
 
-    /// <summary>Confirms that the files of some <see cref="ErasureStatus.FormerMembers"/> are destroyed, so that no erasure lists them again.</summary>
+    /// <summary>Confirms that the files of some <see cref="ErasureStatus.FormerMembers"/> are destroyed, so that no erasure lists them.</summary>
     /// <param name="members">The IDs of the former members. Other IDs are ignored.</param>
     /// <param name="cancellationToken">Cancels the wait. The members may still be dismissed.</param>
     /// <returns>The progress of the last erasure.</returns>

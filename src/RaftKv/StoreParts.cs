@@ -40,7 +40,7 @@ internal sealed class StoreParts
         machine.AnswerBytesMax = Memory.AnswerBytes / 2;
         HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
         StoreSpace space = new(node, machine, options.StoreBytesMax);
-        _admission = new WriteAdmission(node, machine, space, policy);
+        _admission = new WriteAdmission(node, machine, space, policy.YieldsToWrites);
         Proposer = new StoreProposer(node, Rules, _admission, options.RequestTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
         History = new HistorySize(node, Reader, policy, StoreLog.Of(options));

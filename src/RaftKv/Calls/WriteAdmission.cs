@@ -9,7 +9,7 @@ namespace RaftKv.Calls;
 /// Rejects writes that would grow the store while it is full or an alarm is active, before they use a log entry. If this member lags and misses an
 /// alarm, the state machine rejects the write when it is applied.
 /// </summary>
-internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machine, StoreSpace space, HistoryPolicy history)
+internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machine, StoreSpace space, Func<bool> mayDropHistory)
 {
     private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(20);
 
@@ -84,7 +84,7 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
             return node.Status.StopReason is null;
         bool lacksDisk = command.Reserve == ReserveUse.None && space.IsLeaderDiskShort;
         if ((!lacksDisk && FindObstacle(command) is null) || node.Status.StopReason is not null
-            || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !history.YieldsToWrites())
+            || machine.Alarms.Any(static alarm => alarm is not { Kind: AlarmKind.NoSpace, EndsByItself: true }) || !mayDropHistory())
         {
             return false;
         }

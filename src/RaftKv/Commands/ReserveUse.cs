@@ -9,6 +9,6 @@ internal enum ReserveUse : byte
     /// <summary>The command is a step of work that frees space, such as the claim of a queue item. It is accepted while the reserve lasts.</summary>
     Step = 1,
 
-    /// <summary>The command deletes more live data than it writes. The quota never rejects it, and it extends the reserve for further steps.</summary>
+    /// <summary>The command deletes more live data than it writes. The quota never rejects it, and it extends the reserve.</summary>
     Release = 2,
 }

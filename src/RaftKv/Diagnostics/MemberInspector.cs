@@ -52,7 +52,7 @@ internal sealed class MemberInspector(
             StoreBytesUsed = store.StoreBytesUsed,
             HistoryWarning = store.HistoryWarning,
             Conflict = store.Conflict,
-            QuotaBytes = Housekeeping.StoreSpace.QuotaOf(options.StoreBytesMax),
+            QuotaBytes = Machine.StoreSpace.QuotaOf(options.StoreBytesMax),
             VotersWanted = options is { Peers: null, PeerSource: null } ? 0 : options.Voters,
             MemoryBytes = Environment.WorkingSet,
             Fault = status.StopReason?.Message,

@@ -105,7 +105,7 @@ internal sealed class StoreErasure(IRaftNode node, StoreReader reader, ErasureSt
             PendingReason = isPending ? DescribeWait(awaitsBackup, backup?.Failure) : null,
             IsBlockedByBackup = awaitsBackup && backup!.Failure is not null,
             Members = members,
-            FormerMembers = [.. FormerMembers.Read(view).Where(former => current.All(member => member.NodeId != former.NodeId)
+            FormerMembers = [.. FormerMemberRecords.Read(view).Where(former => current.All(member => member.NodeId != former.NodeId)
                 && ReportOf(former.NodeId) is not { Step: ErasureStep.Done, Text: "" })],
             AreMembersChanging = areMembersChanging,
             Objects = isPending ? [] : ErasureText.Split(erasure.Objects),

@@ -1,6 +1,5 @@
 using System.Buffers;
 using RaftKv.Commands;
-using RaftKv.Erasure;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
@@ -246,7 +245,7 @@ public sealed class KeyValueStateMachine
     }
 
     byte[]? IErasingMachine.RecordRemoval(NodeId member, string? address, int format) =>
-        format < MachineFormat.Second ? null : CommandCodec.Write(new ChangeRecordsCommand([FormerMembers.Add(member, address)])).ToArray();
+        format < MachineFormat.Second ? null : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.Add(member, address)])).ToArray();
 
     bool IApplyHints.TakeObserved() => Readers.TakeEntered() | Signal.HasListeners;
 

@@ -1,6 +1,7 @@
 using System.Text;
 using RaftKv.Commands;
 using RaftKv.Erasure;
+using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Objects;
 using RaftKv.Raft;
@@ -120,7 +121,7 @@ public sealed class ClusterErasureTests
     {
         SimulatedNode learner = OpenWithLearner();
         _world.Run(Store.Records.ChangeAsync(
-            [.. Enumerable.Range(100, FormerMembers.CountMax + 10).Select(static id => FormerMembers.Add(new NodeId(id), address: null))]));
+            [.. Enumerable.Range(100, FormerMembers.CountMax + 10).Select(static id => FormerMemberRecords.Add(new NodeId(id), address: null))]));
 
         Leave(learner);
         _world.Cluster.Run(2_000_000);

@@ -87,7 +87,8 @@ internal sealed class FailureDetector(NodeDriverOptions options, LogIndex commit
         }
         foreach ((string zone, (int voters, long tick)) in _vacated)
         {
-            if (nowTick - tick > ProvenTicks || members.Count(member => member is { Votes: true, IsStopping: false } && member.Zone == zone) >= voters)
+            int remaining = members.Count(member => member is { Votes: true, IsStopping: false } && member.Zone == zone);
+            if (remaining >= voters || nowTick - tick > ProvenTicks)
                 _vacated.Remove(zone);
         }
     }

@@ -1,7 +1,8 @@
 using RaftKv.Commands;
+using RaftKv.Housekeeping;
 using RaftKv.Node;
 
-namespace RaftKv.Housekeeping;
+namespace RaftKv.Machine;
 
 /// <summary>Compares this member's store with its quota and its disk, and accounts for the reserve.</summary>
 /// <param name="node">The member.</param>
@@ -45,7 +46,7 @@ internal sealed class StoreSpace(IRaftNode node, KeyValueStateMachine machine, l
     /// <summary>Whether puts are rejected until the store shrinks.</summary>
     public bool MustShrink => IsFull || IsLeaderDiskShort || (!HasRoom && machine.Alarms is [{ Kind: AlarmKind.NoSpace }, ..]);
 
-    /// <summary>Whether a full disk is about to reject work that frees space. The next checkpoints return the pages that the work has copied.</summary>
+    /// <summary>Whether a full disk is about to reject work that frees space. Checkpoints return the pages that the work has copied.</summary>
     public bool AwaitsCheckpoint(ReserveUse use) =>
         use != ReserveUse.None && node.IsShortOfSpace && machine.Store.HeadroomLeftAfter(0) < 1.25 * HeadroomMin(use);
 
