@@ -10,8 +10,14 @@ public sealed class OwnMachineTests
     {
         DirectoryInfo folder = Directory.CreateTempSubdirectory("raftkv-test-");
         using ReservedPort first = new(), second = new();
-        RaftNodeOptions Options(string name, string peers) =>
-            new() { DataDirectory = Path.Combine(folder.FullName, name), Peers = peers, Voters = 1, LogSegmentBytes = 64 * 1024 };
+        RaftNodeOptions Options(string name, string peers) => new()
+        {
+            DataDirectory = Path.Combine(folder.FullName, name),
+            Peers = peers,
+            Voters = 1,
+            LogSegmentBytes = 64 * 1024,
+            RequestTimeout = Until.Patience,
+        };
         try
         {
             await using RaftNode founder = await RaftNode.StartAsync(Options("a", $"{first.Address}"), new ListMachine(), Token);

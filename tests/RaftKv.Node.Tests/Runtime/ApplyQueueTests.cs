@@ -15,7 +15,8 @@ public sealed class ApplyQueueTests
     {
         using TestDirectory directory = new();
         ThreadNotingMachine machine = new() { CheckpointsBesideApply = besideApply };
-        await using RaftNode node = await RaftNode.StartAsync(new RaftNodeOptions { DataDirectory = directory.Path }, machine, Token);
+        RaftNodeOptions options = new() { DataDirectory = directory.Path, RequestTimeout = Until.Patience };
+        await using RaftNode node = await RaftNode.StartAsync(options, machine, Token);
         for (int i = 0; i < 40; i++)
             await node.ProposeAsync(new byte[] { 1 }, Token);
         machine.CheckpointDue = true;

@@ -77,7 +77,11 @@ public sealed class FullDiskTests
         RecordingLogger log = new();
         RaftNodeOptions options = new()
         {
-            Storage = disk.Root, TickInterval = TimeSpan.FromMilliseconds(10), LoggerFactory = log, StopTimeout = TimeSpan.FromSeconds(0.5),
+            Storage = disk.Root,
+            TickInterval = TimeSpan.FromMilliseconds(10),
+            LoggerFactory = log,
+            StopTimeout = TimeSpan.FromSeconds(0.5),
+            RequestTimeout = Until.Patience,
         };
         RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
         await Until.Founded(node);
@@ -98,7 +102,11 @@ public sealed class FullDiskTests
         RecordingLogger log = new();
         RaftNodeOptions options = new()
         {
-            Storage = disk.Root, TickInterval = TimeSpan.FromMilliseconds(10), LoggerFactory = log, StopTimeout = TimeSpan.Zero,
+            Storage = disk.Root,
+            TickInterval = TimeSpan.FromMilliseconds(10),
+            LoggerFactory = log,
+            StopTimeout = TimeSpan.Zero,
+            RequestTimeout = Until.Patience,
         };
         GroupId group = new(1);
         await using NodeHost host = await NodeHost.OpenAsync(options, Token);

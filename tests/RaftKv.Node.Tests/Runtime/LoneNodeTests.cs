@@ -172,12 +172,14 @@ public sealed class LoneNodeTests : IDisposable
     public async Task An_overloaded_node_rejects_writes_as_busy_and_then_recovers()
     {
         RaftNodeOptions options = new() { DataDirectory = _directory.Path, RequestTimeout = RequestTime, PendingProposalsMax = 10 };
-        await using RaftNode node = await RaftNode.StartAsync(options, new ListMachine(), Token);
+        using Gate applies = new();
+        await using RaftNode node = await RaftNode.StartAsync(options, new GatedMachine(applies), Token);
         await node.WaitForLeaderAsync(Token);
         Task<CommandResult>[] writes = [.. Enumerable.Range(0, 2000).Select(_ => node.ProposeAsync(new byte[1], Token).AsTask())];
+        applies.Open();
         await Until.True(() => writes.All(write => write.IsCompleted), "all are answered");
         Task<CommandResult>[] refused = [.. writes.Where(write => write.IsFaulted)];
-        Assert.NotEmpty(refused);
+        Assert.Equal(writes.Length - options.PendingProposalsMax, refused.Length);
         Assert.All(refused, write =>
         {
             RaftKvException thrown = Assert.IsType<RaftKvException>(write.Exception!.InnerException);

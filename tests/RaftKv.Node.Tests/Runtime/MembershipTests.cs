@@ -57,12 +57,10 @@ public sealed class MembershipTests
         await cluster.StartAllAsync();
         foreach (RaftNode node in cluster.Nodes)
             await Until.Founded(node);
-        RaftNode asked = cluster[5];
         for (int left = 5; left > 2; left--)
         {
             RaftNode leader = await cluster.UntilLeaderAsync();
-            if (leader == asked)
-                leader = cluster[(await leader.TransferLeadershipAsync(cancellationToken: Token)).Value];
+            RaftNode asked = cluster.Nodes.Last(node => node != leader);
             await asked.Members.RemoveAsync(leader.NodeId, Token);
             Assert.Equal(RaftKvError.Removed, (await leader.Stopped.WaitAsync(Token))?.Error);
             await Until.True(() => asked.Members.List().Count == left - 1, "the member that was asked knows of it");

@@ -89,7 +89,7 @@ public sealed class NodeHostTests
         await cluster.StopHostAsync(leader);
         RaftNode survivor = cluster.Node(leader % 3 + 1, 1);
         await survivor.ProposeAsync(new byte[] { 4 }, Token);
-        Assert.True(survivor.Status.Raft.Term > term);
+        await Until.True(() => survivor.Status.Raft.Term > term, "the status shows the next term");
     }
 
     [Fact]

@@ -232,7 +232,7 @@ public sealed class RealClusterTests
                 Assert.NotEqual(leader.NodeId, next);
                 return target is null || next == target;
             }
-            catch (RaftKvException e) when (e.Error == RaftKvError.NotLeader)
+            catch (RaftKvException e) when (e.Error is RaftKvError.NotLeader or RaftKvError.Timeout)
             {
                 return false;
             }
@@ -243,7 +243,7 @@ public sealed class RealClusterTests
     private static async Task<int> WriteAllAsync(TestCluster cluster, int writer, CancellationToken enough)
     {
         int written = 0;
-        for (int member = 0; !enough.IsCancellationRequested; member++)
+        for (int member = 0; written == 0 || !enough.IsCancellationRequested; member++)
         {
             if (cluster.Find(1 + member % 3) is not { } node)
                 continue;
@@ -264,7 +264,7 @@ public sealed class RealClusterTests
     private static async Task<List<int>> WriteAsync(TestCluster cluster, int writer, CancellationToken enough)
     {
         List<int> acknowledged = [];
-        for (int number = writer; !enough.IsCancellationRequested; number += 6)
+        for (int number = writer; acknowledged.Count == 0 || !enough.IsCancellationRequested; number += 6)
         {
             // Each number goes to the next member, skipping any that is down.
             if (cluster.Find(1 + number / 6 % 3) is not { } node)

@@ -14,6 +14,9 @@ public sealed class StarvedPoolTests
     // The allowed delay beyond a request's timeout on a busy machine. Without dedicated threads, it would last as long as the starvation.
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(2);
 
+    // Far shorter than the starvation and the stop timeout, so a call that waits for either still fails its test.
+    private static readonly TimeSpan WaitMax = Until.Patience / 3;
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
@@ -49,7 +52,7 @@ public sealed class StarvedPoolTests
     [Fact]
     public async Task A_leader_is_replaced_and_restarts_while_the_thread_pool_is_starved()
     {
-        await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(20), RequestTimeout = TimeSpan.FromSeconds(20) };
+        await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(20), StopTimeout = Until.Patience };
         await cluster.StartAllAsync();
         RaftNode leader = await cluster.UntilLeaderAsync();
         long id = leader.NodeId.Value;
@@ -57,13 +60,13 @@ public sealed class StarvedPoolTests
         RaftNode other = cluster.Nodes.First(node => node != leader);
         await StarvedPool.During(() =>
         {
-            InTime(() => leader.DisposeAsync().AsTask().Wait());
+            Assert.True(leader.DisposeAsync().AsTask().Wait(WaitMax));
             other.ProposeAsync(new byte[] { 1 }).AsTask().Wait();
             RaftNodeOptions options = cluster.Options(id, Loopback.Bind(port));
             Task<RaftNode> starting = RaftNode.StartAsync(options, store => new ListMachine(store, 100));
             starting.Wait();
             starting.Result.ProposeAsync(new byte[] { 2 }).AsTask().Wait();
-            InTime(() => starting.Result.DisposeAsync().AsTask().Wait());
+            Assert.True(starting.Result.DisposeAsync().AsTask().Wait(WaitMax));
         });
     }
 
@@ -72,11 +75,11 @@ public sealed class StarvedPoolTests
     {
         await using TestCluster cluster = new(3) { TickInterval = TimeSpan.FromMilliseconds(50), RequestTimeout = TimeSpan.FromSeconds(1) };
         await cluster.StartAsync(1);
-        await StarvedPool.During(() => InTime(() =>
+        await StarvedPool.During(() =>
         {
-            AggregateException failure = Assert.Throws<AggregateException>(() => cluster[1].ProposeAsync(new byte[] { 1 }).AsTask().Wait());
+            AggregateException failure = Assert.Throws<AggregateException>(() => cluster[1].ProposeAsync(new byte[] { 1 }).AsTask().Wait(WaitMax));
             Assert.Equal(RaftKvError.NoLeader, Assert.IsType<RaftKvException>(failure.InnerException).Error);
-        }));
+        });
     }
 
     private static void InTime(Action act)

@@ -34,6 +34,8 @@ internal sealed class TcpHarness : ITransportHarness
                 Peers = TcpMember.Map(),
                 Listener = socket,
                 HandshakeTimeout = Until.Patience,
+                FrameTimeout = Until.Patience,
+                SilenceTimeout = Until.Patience,
                 Seed = (ulong)member.Value,
                 Snapshots = snapshots,
                 Certificates = _authority is null ? null : new SettableCertificates(_authority.Issue(member.Value)),

@@ -131,7 +131,7 @@ public sealed class FaultProxyTests : IAsyncDisposable
     private async Task<List<int>> WriteAsync(int writer, CancellationToken enough)
     {
         List<int> acknowledged = [];
-        for (int number = writer; !enough.IsCancellationRequested; number += Writers)
+        for (int number = writer; acknowledged.Count == 0 || !enough.IsCancellationRequested; number += Writers)
         {
             try
             {

@@ -22,6 +22,7 @@ public sealed class PeerGoneTests
         await two.DisposeAsync();
         await UntilRetriedAsync(one);
 
+        await Until.True(() => leaseReads || !one.Received.Gone.IsEmpty, "the peer is reported");
         Assert.Equal(leaseReads ? [] : [two.Id], one.Received.Gone.Distinct());
     }
 

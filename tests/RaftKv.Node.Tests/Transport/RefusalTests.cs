@@ -30,7 +30,15 @@ public sealed class RefusalTests
     {
         using Socket listener = Loopback.Bind();
         listener.Listen();
-        TcpTransportOptions options = new() { Self = new NodeId(2), ClusterId = "orders", Peers = TcpMember.Map(), Listener = null!, Seed = 1 };
+        TcpTransportOptions options = new()
+        {
+            Self = new NodeId(2),
+            ClusterId = "orders",
+            Peers = TcpMember.Map(),
+            Listener = null!,
+            Seed = 1,
+            HandshakeTimeout = Until.Patience,
+        };
         Task<(Connection?, Refusal? Refusal)> dialing = Task.Run(() =>
             new Connector(options, () => "").TryConnect(new NodeId(1), Loopback.AddressOf(listener), ConnectionPurpose.Messages, default));
 

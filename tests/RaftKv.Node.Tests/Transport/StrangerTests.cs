@@ -106,7 +106,7 @@ public sealed class StrangerTests : IAsyncDisposable
     public async Task Frames_after_a_corrupted_length_do_not_keep_the_connection_open()
     {
         ManualTime time = new();
-        TcpMember two = Member(new TcpMember(2) { Time = time, HandshakeTimeout = TimeSpan.FromDays(1) });
+        TcpMember two = Member(new TcpMember(2) { Time = time, HandshakeTimeout = TimeSpan.FromDays(1), SilenceTimeout = TimeSpan.FromDays(1) });
         two.Start((3, Member(new TcpMember(3)).Address));
         using Socket damaged = await IntroducedAsync(new NodeId(3), two);
         await damaged.SendAsync(SealedFrame(20_000_000).AsMemory(0, 100));

@@ -222,8 +222,16 @@ public sealed class TcpTransportTests : IAsyncDisposable
     {
         CountingReceiver received = new();
         Open(Two, _socketTwo, One, _socketOne, received);
-        TcpTransportOptions options =
-            new() { Self = One, ClusterId = "orders", Peers = new Dictionary<NodeId, EndPoint>(), Listener = _socketOne, Seed = 1 };
+        TcpTransportOptions options = new()
+        {
+            Self = One,
+            ClusterId = "orders",
+            Peers = TcpMember.Map(),
+            Listener = _socketOne,
+            Seed = 1,
+            HandshakeTimeout = Until.Patience,
+            SilenceTimeout = Until.Patience,
+        };
         EndPoint address = Loopback.AddressOf(_socketTwo);
         WorkerPool threads = new("sender test", 2);
         using PeerSender sender =

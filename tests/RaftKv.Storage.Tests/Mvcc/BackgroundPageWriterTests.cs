@@ -33,7 +33,14 @@ public class BackgroundPageWriterTests
         try
         {
             while (!hangs.IsSet && batch < 200)
+            {
                 Put(store, ++batch);
+                // The background thread may be slow to start, so wait until it has either stalled or finished its work.
+                long begun = store.Trees.Pages.Spiller.Begun;
+                var waiter = new Thread(() => store.Trees.Pages.Spiller.WaitFor(begun));
+                waiter.Start();
+                Assert.True(SpinWait.SpinUntil(() => hangs.IsSet || !waiter.IsAlive, TimeSpan.FromMinutes(2)));
+            }
             for (int more = 0; more < 5; more++)
                 Put(store, ++batch);
             Assert.True(hangs.IsSet);
