@@ -36,16 +36,20 @@ public sealed class LeaderChangeTests
     public async Task Followers_are_notified_when_the_leader_hands_over()
     {
         await using Trio trio = await Trio.OpenAsync(tickInterval: Trio.UsualTick);
-        int leader = await trio.UntilLeaderAsync();
-        KeyValueStore other = trio.Stores[(leader + 1) % 3];
-        ConcurrentQueue<LeaderChange> told = new();
-        other.LeaderChanged += (_, change) => told.Enqueue(change);
-        await Until.True(() => told.Any(change => change.Leader == new NodeId(leader + 1)), "the present leader is told");
+        ConcurrentQueue<LeaderChange>[] changes = [new(), new(), new()];
+        foreach ((KeyValueStore store, ConcurrentQueue<LeaderChange> queue) in trio.Stores.Zip(changes))
+            store.LeaderChanged += (_, change) => queue.Enqueue(change);
+        LeaderChange? first = null;
+        await Until.True(
+            () => (first = changes[0].LastOrDefault()) is { Leader: { } id } && changes.All(queue => queue.LastOrDefault()?.Leader == id),
+            "all members are notified of the same leader");
+        int leader = (int)first!.Leader!.Value.Value - 1;
 
         await trio.Stores[leader].DisposeAsync();
 
-        await Until.True(() => told.Last().Leader is { } next && next != new NodeId(leader + 1), "the next leader is told");
-        Assert.NotEqual(LeaderChangeReason.Started, told.Last().Reason);
-        Assert.True(told.Last().Term > told.First().Term);
+        LeaderChange next = first;
+        await Until.True(() => (next = changes[(leader + 1) % 3].Last()).Leader is { } id && id != first.Leader, "the next leader is reported");
+        Assert.NotEqual(LeaderChangeReason.Started, next.Reason);
+        Assert.True(next.Term > first.Term);
     }
 }

@@ -26,7 +26,7 @@ public sealed class MajorityOfFoundersTests
         await using KeyValueStore first = await OpenAsync(1);
         await using KeyValueStore second = await OpenAsync(2);
 
-        await using (LockHandle held = await first.Locks.AcquireAsync("invoices", cancellationToken: Token))
+        await using (LockHandle held = await first.Locks.AcquireAsync("invoices", Coordination.LockTests.TenMinutes, Token))
             Assert.Null(await second.Locks.TryAcquireAsync("invoices", cancellationToken: Token));
 
         // Over a transport of one's own only the leader takes changes.
@@ -40,9 +40,12 @@ public sealed class MajorityOfFoundersTests
                 DataDirectory = Path.Combine(folder.Path, $"{number}"),
                 NodeId = new NodeId(number),
                 Members = members,
+                // Keeps leadership from moving between the look-up of the leader and the removal.
+                ElectionDelayTicks = number == 1 ? 0 : 5000,
                 Listen = network is null ? (IPEndPoint)members[new NodeId(number)] : null,
                 OpenTransport = network is null ? null : setup => network.Open(setup.NodeId, setup.Receiver, setup.Snapshots),
                 RequestTimeout = OneMember.RequestTime,
+                StopTimeout = TimeSpan.FromSeconds(0.2),
             },
             Token);
     }

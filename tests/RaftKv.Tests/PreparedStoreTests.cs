@@ -14,7 +14,7 @@ public sealed class PreparedStoreTests
     public async Task Calls_fail_with_Stopped_if_a_store_is_closed_before_it_opens()
     {
         using TemporaryFolder folder = new();
-        KeyValueStore store = KeyValueStore.Prepare(new KeyValueStoreOptions { DataDirectory = folder.Path });
+        KeyValueStore store = KeyValueStore.Prepare(new KeyValueStoreOptions { DataDirectory = folder.Path, RequestTimeout = OneMember.RequestTime });
         Task<PutResult> waiting = store.PutAsync("k", "v").AsTask();
 
         await store.DisposeAsync();
@@ -49,7 +49,7 @@ public sealed class PreparedStoreTests
     {
         using TemporaryFolder folder = new();
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
-            new KeyValueStoreOptions { DataDirectory = folder.Path, LogSegmentBytes = 64 * 1024 });
+            new KeyValueStoreOptions { DataDirectory = folder.Path, LogSegmentBytes = 64 * 1024, RequestTimeout = OneMember.RequestTime });
         await store.PutAsync("k", "v");
 
         Assert.InRange(new DirectoryInfo(folder.Path).EnumerateFiles("*", SearchOption.AllDirectories).Sum(file => file.Length), 1, 1024 * 1024);
@@ -62,7 +62,8 @@ public sealed class PreparedStoreTests
         KeyValueStoreOptions options = new() { RequestTimeout = OneMember.RequestTime };
         KeyValueStateMachine? machine = null;
         RaftNode node = await RaftNode.StartAsync(
-            new RaftNodeOptions { DataDirectory = folder.Path }, directory => machine = KeyValueStateMachine.Open(directory, options));
+            new RaftNodeOptions { DataDirectory = folder.Path, RequestTimeout = OneMember.RequestTime },
+            directory => machine = KeyValueStateMachine.Open(directory, options));
         await using KeyValueStore store = KeyValueStore.Over(node, machine!, options);
 
         await store.PutAsync("k", "v");

@@ -19,7 +19,7 @@ public sealed class StoreLoadTests
     public async Task A_member_bootstraps_from_a_loaded_state_and_applies_the_rest_of_the_log()
     {
         using TemporaryFolder folder = new();
-        KeyValueStoreOptions options = new() { DataDirectory = folder.Path };
+        KeyValueStoreOptions options = new() { DataDirectory = folder.Path, RequestTimeout = OneMember.RequestTime };
         StoreRecovery.Found(options, [], Fill);
 
         await using KeyValueStore store = await KeyValueStore.OpenAsync(options, Cancel);

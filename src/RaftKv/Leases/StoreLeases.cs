@@ -2,6 +2,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
@@ -141,7 +142,9 @@ internal sealed class StoreLeases : ILeases, IDisposable
     private void CatchUp()
     {
         _keeper.Pass();
-        SpinWait.SpinUntil(() => !_keeper.IsLogging || _isClosed, CatchUpMax);
+        // A simulation has one thread, so its log cannot advance during this wait.
+        if (Scheduler.Of(_node.Time) is ThreadScheduler)
+            SpinWait.SpinUntil(() => !_keeper.IsLogging || _isClosed, CatchUpMax);
         try
         {
             _advances!.Change(Interval, Timeout.InfiniteTimeSpan);

@@ -179,6 +179,7 @@ public sealed class EncryptionTests : IAsyncDisposable
         BackupEncryptionKey = key,
         PreviousBackupEncryptionKey = previous,
         RequestTimeout = OneMember.RequestTime,
+        StopTimeout = OneMember.RequestTime,
         LogSegmentBytes = 64 * 1024,
         TickInterval = TimeSpan.FromMilliseconds(10),
         LoggerFactory = _site.Log,

@@ -1,3 +1,4 @@
+using System.Diagnostics.Metrics;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 
@@ -68,13 +69,28 @@ public sealed class FoundingRestoreTests
         KeyValueStore old = await FillAsync(site, 40);
         string[] content = await Site.ContentAsync(old);
         string directory = site.NewDirectory();
-        KeyValueStoreOptions Options(RestoreOptions? restore, int requestBytes) =>
-            new() { DataDirectory = directory, Restore = restore, RequestBytesMax = requestBytes, LogSegmentBytes = 1 << 20 };
+        KeyValueStoreOptions Options(RestoreOptions? restore, int requestBytes) => new()
+        {
+            DataDirectory = directory,
+            ClusterId = "interrupted",
+            Restore = restore,
+            RequestBytesMax = requestBytes,
+            LogSegmentBytes = 1 << 20,
+        };
         await using (KeyValueStore first = KeyValueStore.Prepare(Options(site.Newest, 1024)))
         {
+            // Hold the apply thread, so that the restore cannot finish while this test is not scheduled.
+            TaskCompletionSource held = new(), closing = new();
+            using MeterListener batches = AfterEachBatch("interrupted", () =>
+            {
+                if (first.Status.Revision > 2 && held.TrySetResult())
+                    closing.Task.Wait(Until.Patience);
+            });
             Task opening = first.StartAsync();
-            await Until.True(() => first.Status.Revision > 2, "a part is restored");
-            await first.DisposeAsync();
+            await Until.True(() => held.Task.IsCompleted, "a part is restored");
+            ValueTask closed = first.DisposeAsync();
+            closing.SetResult();
+            await closed;
             Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => opening)).Error);
         }
         await Site.PutAsync(old, "too late");
@@ -120,6 +136,19 @@ public sealed class FoundingRestoreTests
 
         Assert.Contains($"{site.Folder} holds no backup", refusal.Message, StringComparison.Ordinal);
         Assert.False(Directory.Exists(site.Folder));
+    }
+
+    private static MeterListener AfterEachBatch(string cluster, Action applied)
+    {
+        MeterListener listener = new();
+        listener.InstrumentPublished = (instrument, listening) =>
+        {
+            if (instrument.Name == "raftkv.apply.batch" && instrument.Meter.Tags!.Any(tag => Equals(tag.Value, cluster)))
+                listening.EnableMeasurementEvents(instrument);
+        };
+        listener.SetMeasurementEventCallback<long>((_, _, _, _) => applied());
+        listener.Start();
+        return listener;
     }
 
     // Ten keys in each revision.

@@ -2,6 +2,7 @@ using System.Text;
 using RaftKv.Backups;
 using RaftKv.Commands;
 using RaftKv.Storage.Mvcc;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 
@@ -24,6 +25,7 @@ public sealed class LineageTests
             ClusterId = hasSameName ? new KeyValueStoreOptions().ClusterId : "drill",
             Backup = site.Backup,
             Restore = site.Newest,
+            RequestTimeout = OneMember.RequestTime,
         });
         await Site.PutAsync(drill, "who", "drill");
         await Site.SavedAsync(drill);
@@ -70,10 +72,16 @@ public sealed class LineageTests
         await using Site site = new();
         long revision;
         await using (KeyValueStore first = await site.OpenAsync(site.Backup))
+        {
             revision = await Site.PutAsync(first, "who", "first");
+            await Site.SavedAsync(first);
+        }
         (string history, string[] fulls) = (RestorePoint.Find(site.Newest).History, site.Files("*.full"));
         await using (KeyValueStore second = await site.RestoreAsync(site.Newest, site.Backup))
+        {
             await Site.PutAsync(second, "who", "second");
+            await Site.SavedAsync(second);
+        }
         string newer = RestorePoint.Find(site.Newest).History;
         string full = Assert.Single(site.Files("*.full").Except(fulls));
         if (isDamaged)

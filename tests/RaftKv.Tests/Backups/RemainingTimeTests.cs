@@ -100,6 +100,7 @@ public sealed class RemainingTimeTests
         Restore = restore,
         LeaseTimeProvider = _time,
         RequestTimeout = OneMember.RequestTime,
+        StopTimeout = OneMember.RequestTime,
         LogSegmentBytes = 64 * 1024,
         TickInterval = TimeSpan.FromMilliseconds(10),
     };

@@ -3,6 +3,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
 using RaftKv.Records;
+using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Backups;
@@ -136,7 +137,11 @@ public sealed class RestoreTests
         await store.DisposeAsync();
         await Site.SavedAsync(await site.OpenAsync(site.Backup, directory: directory));
 
-        KeyValueStore restored = await site.RestoreAsync(site.Newest with { Revision = revision });
+        // The clock stands still, so that the short lease cannot expire before it is read.
+        KeyValueStoreOptions options =
+            new() { DataDirectory = site.NewDirectory(), LeaseTimeProvider = new ManualTime(), RequestTimeout = OneMember.RequestTime };
+        RestorePoint.Find(site.Newest with { Revision = revision }).Restore(options);
+        KeyValueStore restored = await site.OpenAsync(options);
 
         Assert.Equal(["cache/old=saved", "empty=", "lock=held"], (await Site.ContentAsync(restored)).Select(pair => pair.Split(' ')[0]));
         Assert.Equal(TimeSpan.FromSeconds(5), (await restored.Leases.GetAsync(lease))!.TimeToLive);

@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Backups;
 
@@ -13,8 +14,7 @@ public sealed class RetentionTests
     {
         await using Site site = new();
         WallClock clock = new();
-        KeyValueStore store = await site.OpenAsync(
-            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = site.Backup, TimeProvider = clock });
+        KeyValueStore store = await OpenAsync(site, site.Backup, clock);
         await SaveAsync(store);
         clock.Error = TimeSpan.FromHours(hours);
         await SaveAsync(store);
@@ -32,8 +32,7 @@ public sealed class RetentionTests
     {
         await using Site site = new();
         WallClock clock = new();
-        KeyValueStore store = await site.OpenAsync(
-            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = site.Backup, TimeProvider = clock });
+        KeyValueStore store = await OpenAsync(site, site.Backup, clock);
         await SaveAsync(store);
         DateTimeOffset time = clock.GetUtcNow();
         clock.Error = TimeSpan.FromHours(-2);
@@ -94,8 +93,7 @@ public sealed class RetentionTests
         WallClock clock = new() { Error = TimeSpan.FromDays(60) };
         MemoryTarget target = new();
         BackupOptions backup = site.Backup with { Folder = null, Target = target, Timeout = TimeSpan.FromSeconds(1) };
-        KeyValueStore store = await site.OpenAsync(
-            new KeyValueStoreOptions { DataDirectory = site.NewDirectory(), Backup = backup, TimeProvider = clock });
+        KeyValueStore store = await OpenAsync(site, backup, clock);
         await SaveAsync(store);
         target.BeforeWrite = static _ => throw new IOException("No space left on device");
         await Site.PutAsync(store, "key");
@@ -114,6 +112,11 @@ public sealed class RetentionTests
         BackupHistory history = new(1, fulls.Concat(fulls.Select(full => full with { From = full.Revision })));
         return Retention.Outdated(history, new BackupState { Full = fulls[^1], Generation = recordedGeneration }, keep: 2);
     }
+
+    private static Task<KeyValueStore> OpenAsync(Site site, BackupOptions backup, WallClock clock) => site.OpenAsync(new KeyValueStoreOptions
+    {
+        DataDirectory = site.NewDirectory(), Backup = backup, TimeProvider = clock, RequestTimeout = OneMember.RequestTime,
+    });
 
     private static async Task SaveAsync(KeyValueStore store)
     {

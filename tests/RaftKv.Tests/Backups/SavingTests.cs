@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Backups;
@@ -25,19 +26,26 @@ public sealed class SavingTests
     }
 
     [Fact]
-    public async Task An_idle_store_makes_almost_no_requests_to_its_target()
+    public void An_idle_store_makes_almost_no_requests_to_its_target()
     {
-        await using Site site = new();
         MemoryTarget target = new();
-        KeyValueStore store = await site.OpenAsync(site.Backup with { Folder = null, Target = target });
-        await Site.SavedAsync(store);
-        await Site.SavedAsync(store);
-        int before = target.Requests;
+        SimulatedMember.Run(new BackupOptions { Target = target, Interval = TimeSpan.FromMilliseconds(40) }, async member =>
+        {
+            await NextRoundAsync(member);
+            await NextRoundAsync(member);
+            int before = target.Requests;
 
-        for (int round = 0; round < 10; round++)
-            await Site.SavedAsync(store);
+            for (int round = 0; round < 10; round++)
+                await NextRoundAsync(member);
 
-        Assert.InRange(target.Requests - before, 0, 5);
+            Assert.InRange(target.Requests - before, 0, 5);
+        });
+
+        static Task NextRoundAsync(SimulatedMember member)
+        {
+            DateTimeOffset now = member.Store.Time.GetUtcNow();
+            return member.UntilAsync(() => member.Store.BackupStatus!.LastGood > now, "a backup round completes");
+        }
     }
 
     [Theory]

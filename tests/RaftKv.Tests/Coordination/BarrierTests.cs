@@ -20,7 +20,7 @@ public sealed class BarrierTests
             for (int round = 0; round < arrivals.Length; round++)
             {
                 Interlocked.Increment(ref arrivals[round]);
-                await barriers.SignalAndWaitAsync("start", processes.Length);
+                await barriers.SignalAndWaitAsync("start", processes.Length, LockTests.TenMinutes);
                 Assert.Equal(processes.Length, Volatile.Read(ref arrivals[round]));
             }
         }));
@@ -29,37 +29,36 @@ public sealed class BarrierTests
     }
 
     [Fact]
-    public async Task A_cancelled_participant_leaves_the_barrier_and_an_expired_one_rejoins()
+    public void A_cancelled_participant_leaves_the_barrier_and_an_expired_one_rejoins() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         using CancellationTokenSource givesUp = new();
         Task cancelled = store.Barriers.SignalAndWaitAsync("b", 3, cancellationToken: givesUp.Token).AsTask();
-        await LockTests.UntilInLineAsync(store, "b", 1);
-        await givesUp.CancelAsync();
+        await LockTests.UntilInLineAsync(member, "b", 1);
+        givesUp.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         ManualTime time = new();
         Task frozen = new Coordinator(store, time).Barriers.SignalAndWaitAsync("b", 3, new WaitOptions { WaitTimeout = Timeout.InfiniteTimeSpan })
             .AsTask();
-        await LockTests.UntilInLineAsync(store, "b", 1);
+        await LockTests.UntilInLineAsync(member, "b", 1);
         long place = (await store.RangeAsync(KeyRange.Prefix("b/"))).Items[0].CreateRevision;
 
         // It stood still, and comes again by itself.
         time.Advance(TimeSpan.FromHours(1));
-        await Until.True(
+        await member.UntilAsync(
             async () => (await store.RangeAsync(KeyRange.Prefix("b/"))).Items is [var again] && again.CreateRevision > place, "it came again");
         Task second = store.Barriers.SignalAndWaitAsync("b", 3).AsTask();
-        await LockTests.UntilInLineAsync(store, "b", 2);
+        await LockTests.UntilInLineAsync(member, "b", 2);
+        await member.SettleAsync();
         Assert.False(frozen.IsCompleted || second.IsCompleted);
 
         await store.Barriers.SignalAndWaitAsync("b", 3);
         await Task.WhenAll(frozen, second);
-    }
+    });
 
     [Fact]
-    public async Task Zero_participants_are_rejected_and_a_timed_out_participant_leaves_no_key()
+    public void Zero_participants_are_rejected_and_a_timed_out_participant_leaves_no_key() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Barriers barriers = member.Store.Barriers;
         WaitOptions hasty = new() { WaitTimeout = TimeSpan.Zero };
 
@@ -69,37 +68,42 @@ public sealed class BarrierTests
         Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (late.Error, late.Outcome));
         Assert.Equal(0, await member.Store.CountAsync(KeyRange.Prefix("b/")));
         await barriers.SignalAndWaitAsync("b", 1, hasty);
-    }
+    });
 
     [Fact]
-    public async Task A_burst_of_participants_shares_leases_and_one_watch_and_limits_concurrent_requests()
+    public void A_burst_of_participants_shares_leases_and_one_watch_and_limits_concurrent_requests() => SimulatedMember.Run(async member =>
     {
         const int Callers = 500;
-        await using OneMember member = await OneMember.OpenAsync();
         ConcurrentBag<int> inFlight = [];
         int count = 0;
-        Interposed store = new(member.Store)
+        InterposedClient store = new(member.Store)
         {
-            Before = _ => Task.Run(() => inFlight.Add(Interlocked.Increment(ref count))),
+            Before = _ =>
+            {
+                inFlight.Add(Interlocked.Increment(ref count));
+                return Task.CompletedTask;
+            },
             After = _ => Task.FromResult(Interlocked.Decrement(ref count)),
         };
         Barriers barriers = new Coordinator(store, new ManualTime()).Barriers;
         using CancellationTokenSource givesUp = new();
         Task[] waiting = [.. Enumerable.Range(0, Callers - 1).Select(caller =>
             barriers.SignalAndWaitAsync("b", Callers, LockTests.TenMinutes, caller == 100 ? givesUp.Token : default).AsTask())];
-        await LockTests.UntilInLineAsync(member.Store, "b", Callers - 1);
+        await LockTests.UntilInLineAsync(member, "b", Callers - 1);
 
         // The other users of its lease keep their keys.
-        await givesUp.CancelAsync();
+        givesUp.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting[100]);
         waiting[100] = member.Store.Barriers.SignalAndWaitAsync("b", Callers).AsTask();
-        await LockTests.UntilInLineAsync(member.Store, "b", Callers - 1);
+        await LockTests.UntilInLineAsync(member, "b", Callers - 1);
+        await member.SettleAsync();
         Assert.DoesNotContain(waiting, static caller => caller.IsCompleted);
         await Task.WhenAll([.. waiting, member.Store.Barriers.SignalAndWaitAsync("b", Callers).AsTask()]);
 
+        await member.SettleAsync();
         Assert.InRange(store.Calls.Count(static call => call == "Grant"), 1, Admission.AdmittedMax + Callers / LocalBarrier.KeysPerLease + 1);
         Assert.Equal(1, store.Calls.Count(static call => call == "Watch"));
         Assert.InRange(inFlight.Max(), 1, 2 * Admission.AdmittedMax);
-        await LockTests.UntilInLineAsync(member.Store, "b", 0);
-    }
+        await LockTests.UntilInLineAsync(member, "b", 0);
+    });
 }

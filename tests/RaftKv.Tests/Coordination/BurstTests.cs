@@ -32,10 +32,9 @@ public sealed class BurstTests
     }
 
     [Fact]
-    public async Task A_lease_is_renewed_while_other_callers_keep_taking_short_leases()
+    public void A_lease_is_renewed_while_other_callers_keep_taking_short_leases() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         ManualTime time = new();
         Locks locks = new Coordinator(store, time).Locks;
         LockOptions brief = new() { TimeToLive = TimeSpan.FromSeconds(9) };
@@ -47,20 +46,20 @@ public sealed class BurstTests
             await (await locks.AcquireAsync("job", brief)).DisposeAsync();
         }
 
+        await member.SettleAsync();
         Assert.Contains("KeepAlive", store.Calls);
-    }
+    });
 
     [Fact]
-    public async Task A_burst_does_not_starve_another_process()
+    public void A_burst_does_not_starve_another_process() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle first = await store.Locks.AcquireAsync("job");
         int served = 0;
         Task burst = Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => TakeAsync(store)));
-        Interposed other = new(store);
+        InterposedClient other = new(store);
         Task<int> outsider = TakeAsync(other);
-        await Until.True(() => other.Calls.Contains("Watch"), "the other process waits");
+        await member.UntilAsync(() => other.Calls.Contains("Watch"), "the other process waits");
 
         await first.DisposeAsync();
 
@@ -72,12 +71,11 @@ public sealed class BurstTests
             await using LockHandle held = await process.Locks.AcquireAsync("job");
             return ++served;
         }
-    }
+    });
 
     [Fact]
-    public async Task Callers_that_time_out_or_cancel_leave_nothing_behind()
+    public void Callers_that_time_out_or_cancel_leave_nothing_behind() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle held = await store.Locks.AcquireAsync("job");
         using CancellationTokenSource cancel = new();
@@ -85,7 +83,7 @@ public sealed class BurstTests
         LockOptions hasty = new() { WaitTimeout = TimeSpan.FromMilliseconds(1) };
 
         RaftKvException late = await Assert.ThrowsAsync<RaftKvException>(() => store.Locks.AcquireAsync("job", hasty).AsTask());
-        await cancel.CancelAsync();
+        cancel.Cancel();
 
         Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (late.Error, late.Outcome));
         Assert.Contains("This process itself", late.Message, StringComparison.Ordinal);
@@ -94,12 +92,11 @@ public sealed class BurstTests
         await held.DisposeAsync();
         await using LockHandle? free = await store.Locks.TryAcquireAsync("job");
         Assert.NotNull(free);
-    }
+    });
 
     [Fact]
-    public async Task Canceling_a_caller_before_admission_throws_with_its_own_cancellation_token()
+    public void Canceling_a_caller_before_admission_throws_with_its_own_cancellation_token() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
         await using LockHandle held = await locks.AcquireAsync("job");
         using CancellationTokenSource others = new();
@@ -107,17 +104,16 @@ public sealed class BurstTests
         Task[] earlier = [.. Enumerable.Range(0, Callers).Select(_ => locks.AcquireAsync("job", null, others.Token).AsTask())];
         Task last = locks.AcquireAsync("job", null, own.Token).AsTask();
 
-        await own.CancelAsync();
+        own.Cancel();
 
         Assert.Equal(own.Token, (await Assert.ThrowsAnyAsync<OperationCanceledException>(() => last)).CancellationToken);
-        await others.CancelAsync();
+        others.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(earlier));
-    }
+    });
 
     [Fact]
-    public async Task Callers_that_do_not_wait_all_get_a_free_shared_lock()
+    public void Callers_that_do_not_wait_all_get_a_free_shared_lock() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         LockOptions shared = new() { Shared = true };
 
         LockHandle?[] held =
@@ -125,22 +121,23 @@ public sealed class BurstTests
 
         Assert.DoesNotContain(null, held);
         Assert.Null(await member.Store.Locks.TryAcquireAsync("book"));
-    }
+    });
 
     [Theory]
     [InlineData(RaftKvError.NoLeader, 1)]
     [InlineData(RaftKvError.Stopped, Callers)]
-    public async Task One_request_fails_all_callers_in_an_outage_but_not_on_other_errors(RaftKvError error, int requests)
-    {
-        await using OneMember member = await OneMember.OpenAsync();
-        TaskCompletionSource response = new();
-        Interposed store = new(member.Store) { Before = _ => response.Task };
-        Task[] calls = [.. Enumerable.Range(0, Callers).Select(_ => store.Locks.AcquireAsync("job").AsTask())];
+    public void One_request_fails_all_callers_in_an_outage_but_not_on_other_errors(RaftKvError error, int requests) =>
+        SimulatedMember.Run(async member =>
+        {
+            TaskCompletionSource response = new();
+            InterposedClient store = new(member.Store) { Before = _ => response.Task };
+            Task[] calls = [.. Enumerable.Range(0, Callers).Select(_ => store.Locks.AcquireAsync("job").AsTask())];
 
-        response.SetException(new RaftKvException("Refused.", WriteOutcome.NotApplied) { Error = error });
+            response.SetException(new RaftKvException("Refused.", WriteOutcome.NotApplied) { Error = error });
 
-        await Task.WhenAll(calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Assert.All(calls, call => Assert.Equal(error, Assert.IsType<RaftKvException>(call.Exception?.InnerException).Error));
-        Assert.Equal(requests, store.Calls.Count);
-    }
+            await Task.WhenAll(calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+            Assert.All(calls, call => Assert.Equal(error, Assert.IsType<RaftKvException>(call.Exception?.InnerException).Error));
+            await member.SettleAsync();
+            Assert.Equal(requests, store.Calls.Count);
+        });
 }

@@ -19,7 +19,7 @@ public sealed class CallersThreadTests
             await store.PutAsync("k", "v");
             Assert.Null(await watching);
             Assert.Null(await ThreadOfBodyAsync(store.Elections.LeadAsync("election", default)));
-            await using LockHandle held = await store.Locks.AcquireAsync("election");
+            await using LockHandle held = await store.Locks.AcquireAsync("election", LockTests.TenMinutes);
             Assert.Null(await ThreadOfBodyAsync(store.Elections.ObserveAsync("election")));
             Assert.Null(await ThreadOfBodyAsync(store.Services.ObserveAsync("election")));
         }

@@ -7,19 +7,19 @@ namespace RaftKv.Tests.Coordination;
 public sealed class CounterTests
 {
     [Fact]
-    public async Task Concurrent_additions_are_all_counted_and_return_distinct_values()
+    public void Concurrent_additions_are_all_counted_and_return_distinct_values() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed[] processes = [new(member.Store), new(member.Store)];
+        InterposedClient[] processes = [new(member.Store), new(member.Store)];
 
         long[] numbers = await Task.WhenAll(Enumerable.Range(0, 200).Select(i => processes[i % 2].Counters.AddAsync("orders").AsTask()));
 
         Assert.Equal(Enumerable.Range(1, 200).Select(number => (long)number), numbers.Order());
         Assert.Equal(200, await processes[0].Counters.GetAsync("orders"));
         Assert.Equal("200", (await member.Store.GetAsync("orders"))!.ValueText);
+        await member.SettleAsync();
         // What is asked for while a write is under way goes together.
         Assert.All(processes, store => Assert.InRange(store.Calls.Count(call => call == "Transact"), 1, 50));
-    }
+    });
 
     [Fact]
     public async Task A_counter_starts_at_zero_and_accepts_negative_amounts()

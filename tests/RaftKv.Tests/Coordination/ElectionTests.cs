@@ -9,9 +9,8 @@ namespace RaftKv.Tests.Coordination;
 public sealed class ElectionTests
 {
     [Fact]
-    public async Task A_resigning_leader_queues_behind_other_candidates_and_observers_see_each_leader()
+    public void A_resigning_leader_queues_behind_other_candidates_and_observers_see_each_leader() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         Elections elections = store.Elections;
         Assert.Null(await elections.GetLeaderAsync("scheduler"));
@@ -24,7 +23,8 @@ public sealed class ElectionTests
         Assert.Equal(("one", one.Current.FencingToken), (seen.Current.ValueText, seen.Current.FencingToken));
         await using IAsyncEnumerator<Leadership> two = elections.LeadAsync("scheduler", "two"u8.ToArray()).GetAsyncEnumerator();
         ValueTask<bool> standsBy = two.MoveNextAsync();
-        await LockTests.UntilInLineAsync(store, "scheduler", 2);
+        await LockTests.UntilInLineAsync(member, "scheduler", 2);
+        await member.SettleAsync();
         Assert.False(standsBy.IsCompleted);
 
         Leadership former = one.Current;
@@ -36,12 +36,11 @@ public sealed class ElectionTests
         Assert.Equal("two", (await elections.GetLeaderAsync("scheduler"))!.ValueText);
         await two.DisposeAsync();
         Assert.True(await again);
-    }
+    });
 
     [Fact]
-    public async Task A_stopping_leader_is_notified_and_keeps_leadership_until_its_work_ends()
+    public void A_stopping_leader_is_notified_and_keeps_leadership_until_its_work_ends() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Elections elections = member.Store.Elections;
         using CancellationTokenSource stopping = new();
         int turns = 0;
@@ -49,19 +48,18 @@ public sealed class ElectionTests
         await foreach (Leadership turn in elections.LeadAsync("scheduler", "me"u8.ToArray(), stopping.Token))
         {
             turns++;
-            await stopping.CancelAsync();
+            stopping.Cancel();
             Assert.True(turn.Lost.IsCancellationRequested);
             Assert.Equal("me", (await elections.GetLeaderAsync("scheduler"))!.ValueText);
         }
 
         Assert.Equal(1, turns);
         Assert.Null(await elections.GetLeaderAsync("scheduler"));
-    }
+    });
 
     [Fact]
-    public async Task A_leader_can_proclaim_a_new_value_only_while_it_leads()
+    public void A_leader_can_proclaim_a_new_value_only_while_it_leads() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Elections elections = member.Store.Elections;
         Leadership? former = null;
 
@@ -76,34 +74,32 @@ public sealed class ElectionTests
 
         RaftKvException late = await Assert.ThrowsAsync<RaftKvException>(() => former!.ProclaimAsync(default).AsTask());
         Assert.Equal((RaftKvError.LeaseNotFound, WriteOutcome.NotApplied), (late.Error, late.Outcome));
-    }
+    });
 
     [Fact]
-    public async Task Candidates_and_observers_keep_retrying_while_the_cluster_is_unavailable()
+    public void Candidates_and_observers_keep_retrying_while_the_cluster_is_unavailable() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
-        Interposed store = new(member.Store) { Before = Interposed.NoLeader };
+        InterposedClient store = new(member.Store) { Before = Interposed.NoLeader };
         Elections elections = new Coordinator(store, time).Elections;
         await using IAsyncEnumerator<Leadership> leads = elections.LeadAsync("scheduler", "me"u8.ToArray()).GetAsyncEnumerator();
         await using IAsyncEnumerator<ElectedLeader> sees = elections.ObserveAsync("scheduler").GetAsyncEnumerator();
 
         Task<bool> leading = leads.MoveNextAsync().AsTask();
         Task<bool> seeing = sees.MoveNextAsync().AsTask();
-        await Until.True(() => time.Waiting == 2, "both make a pause");
+        await member.UntilAsync(() => time.Waiting == 2, "both make a pause");
         store.Before = static _ => Task.CompletedTask;
         time.Advance(TimeSpan.FromSeconds(1));
 
         Assert.True(await leading && await seeing);
         Assert.Equal(leads.Current.FencingToken, sees.Current.FencingToken);
-        await Assert.ThrowsAsync<RaftKvException>(() => new Coordinator(new Interposed(member.Store) { Before = Interposed.NoLeader }, time)
+        await Assert.ThrowsAsync<RaftKvException>(() => new Coordinator(new InterposedClient(member.Store) { Before = Interposed.NoLeader }, time)
             .Elections.GetLeaderAsync("scheduler").AsTask());
-    }
+    });
 
     [Fact]
-    public async Task A_leader_whose_lease_expired_campaigns_again()
+    public void A_leader_whose_lease_expired_campaigns_again() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
         await using IAsyncEnumerator<Leadership> leads = new Coordinator(member.Store, time).Elections
             .LeadAsync("scheduler", default).GetAsyncEnumerator();
@@ -115,12 +111,11 @@ public sealed class ElectionTests
         Assert.True(await leads.MoveNextAsync());
 
         Assert.True(leads.Current.IsHeld && leads.Current.FencingToken > former.FencingToken);
-    }
+    });
 
     [Fact]
-    public async Task An_exception_in_the_leaders_work_ends_its_leadership_and_reaches_the_caller()
+    public void An_exception_in_the_leaders_work_ends_its_leadership_and_reaches_the_caller() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Elections elections = member.Store.Elections;
 
         await Assert.ThrowsAsync<FormatException>(async () =>
@@ -130,5 +125,5 @@ public sealed class ElectionTests
         });
 
         Assert.Null(await elections.GetLeaderAsync("scheduler"));
-    }
+    });
 }

@@ -13,16 +13,15 @@ public sealed class LockTests
     private static readonly LockOptions Shared = new() { Shared = true };
 
     [Fact]
-    public async Task Waiters_acquire_the_lock_in_arrival_order()
+    public void Waiters_acquire_the_lock_in_arrival_order() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle first = await store.Locks.AcquireAsync("job");
         List<Task<LockHandle>> waiting = [];
         for (int i = 0; i < 4; i++)
         {
             waiting.Add(store.Locks.AcquireAsync("job").AsTask());
-            await UntilInLineAsync(store, "job", 2 + i);
+            await UntilInLineAsync(member, "job", 2 + i);
         }
 
         long token = first.FencingToken;
@@ -31,12 +30,13 @@ public sealed class LockTests
         {
             LockHandle next = await waiting[i];
             Assert.True(next.FencingToken > token && next.IsHeld);
+            await member.SettleAsync();
             Assert.All(waiting.Skip(i + 1), later => Assert.False(later.IsCompleted));
             token = next.FencingToken;
             await next.DisposeAsync();
         }
-        await UntilInLineAsync(store, "job", 0);
-    }
+        await UntilInLineAsync(member, "job", 0);
+    });
 
     [Fact]
     public async Task Tasks_of_one_process_exclude_each_other()
@@ -47,7 +47,7 @@ public sealed class LockTests
 
         await Task.WhenAll(Enumerable.Range(0, 20).Select(async _ =>
         {
-            await using LockHandle held = await member.Store.Locks.AcquireAsync("job");
+            await using LockHandle held = await member.Store.Locks.AcquireAsync("job", TenMinutes);
             Assert.Equal(1, Interlocked.Increment(ref inside));
             await member.Store.PutAsync("done", $"{++done}");
             Assert.Equal(0, Interlocked.Decrement(ref inside));
@@ -57,50 +57,50 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task TryAcquire_on_a_held_lock_returns_null_without_writing()
+    public void TryAcquire_on_a_held_lock_returns_null_without_writing() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
 
         LockHandle? held = await locks.TryAcquireAsync("job");
         long revision = member.Store.Status.Revision;
         Assert.Null(await locks.TryAcquireAsync("job"));
+        await member.SettleAsync();
         Assert.Equal(revision, member.Store.Status.Revision);
         await held!.DisposeAsync();
         await using LockHandle? again = await locks.TryAcquireAsync("job");
 
         Assert.True(again!.FencingToken > held.FencingToken);
-    }
+    });
 
     [Fact]
-    public async Task Readers_share_and_a_writer_waits_for_all_of_them()
+    public void Readers_share_and_a_writer_waits_for_all_of_them() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle reader = await store.Locks.AcquireAsync("book", Shared);
         LockHandle? other = await store.Locks.TryAcquireAsync("book", Shared);
         Task<LockHandle> writer = store.Locks.AcquireAsync("book").AsTask();
-        await UntilInLineAsync(store, "book", 3);
+        await UntilInLineAsync(member, "book", 3);
         Task<LockHandle> late = store.Locks.AcquireAsync("book", Shared).AsTask();
-        await UntilInLineAsync(store, "book", 4);
+        await UntilInLineAsync(member, "book", 4);
 
         // The one that the writer watches goes first; an older one is still there.
         await other!.DisposeAsync();
-        await UntilInLineAsync(store, "book", 3);
+        await UntilInLineAsync(member, "book", 3);
+        await member.SettleAsync();
         Assert.False(writer.IsCompleted || late.IsCompleted);
         await reader.DisposeAsync();
         LockHandle written = await writer;
+        await member.SettleAsync();
         Assert.False(late.IsCompleted);
         await written.DisposeAsync();
 
         Assert.True((await late).IsShared);
-    }
+    });
 
     [Fact]
-    public async Task Acquiring_and_releasing_a_lock_cost_one_write_each()
+    public void Acquiring_and_releasing_a_lock_cost_one_write_each() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         Locks locks = new Coordinator(store, new ManualTime()).Locks;
         await (await locks.AcquireAsync("first", TenMinutes)).DisposeAsync();
         store.Calls.Clear();
@@ -108,15 +108,15 @@ public sealed class LockTests
         await (await locks.AcquireAsync("job", TenMinutes)).DisposeAsync();
         await (await locks.TryAcquireAsync("job", TenMinutes))!.DisposeAsync();
 
+        await member.SettleAsync();
         Assert.Equal(["Transact", "Transact", "RangeHere", "Transact", "Transact"], store.Calls);
         Assert.Single(await store.Leases.ListAsync());
-    }
+    });
 
     [Fact]
-    public async Task Releasing_a_lock_wakes_only_one_waiter()
+    public void Releasing_a_lock_wakes_only_one_waiter() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed[] processes = [new(member.Store), new(member.Store)];
+        InterposedClient[] processes = [new(member.Store), new(member.Store)];
         Locks[] locks = [.. processes.Select(store => new Coordinator(store, new ManualTime()).Locks)];
         LockHandle held = await locks[0].AcquireAsync("job", TenMinutes);
         List<Task<LockHandle>> waiting = [];
@@ -125,39 +125,40 @@ public sealed class LockTests
             // The last ten are of one process.
             waiting.Add(locks[i <= 10 ? i % 2 : 0].AcquireAsync("job", TenMinutes).AsTask());
             // Its key is in the store before its neighbours know of it.
-            await Until.True(() => processes.Sum(store => store.Calls.Count(call => call == "RangeHere")) == waiting.Count, "it has looked");
+            await member.UntilAsync(() => processes.Sum(store => store.Calls.Count(call => call == "RangeHere")) == waiting.Count, "it has looked");
         }
-        await Until.True(() => processes.Sum(store => store.Calls.Count(call => call == "Watch")) == 10, "those behind another process watch");
+        await member.UntilAsync(() => processes.Sum(store => store.Calls.Count(call => call == "Watch")) == 10, "those behind another process watch");
 
         for (int i = 0; i < waiting.Count; i++)
         {
-            foreach (Interposed store in processes)
+            foreach (InterposedClient store in processes)
                 store.Calls.Clear();
             await held.DisposeAsync();
             held = await waiting[i];
+            await member.SettleAsync();
             // Who waits for another process's looks once whether it is the first. A neighbour is told.
             Assert.Equal(i < 10 ? ["RangeHere", "Transact"] : ["Transact"], processes.SelectMany(store => store.Calls).Order(StringComparer.Ordinal));
         }
         await held.DisposeAsync();
-    }
+    });
 
     [Fact]
-    public async Task Etcd_clients_share_the_wait_queue_of_a_lock()
+    public void Etcd_clients_share_the_wait_queue_of_a_lock() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         await store.Leases.GrantAsync(TimeSpan.FromMinutes(10), 0x1234);
         await store.PutAsync("job/1234", "", new PutOptions { Lease = 0x1234 });
 
         Task<LockHandle> waiting = store.Locks.AcquireAsync("job").AsTask();
-        await UntilInLineAsync(store, "job", 2);
+        await UntilInLineAsync(member, "job", 2);
+        await member.SettleAsync();
         Assert.False(waiting.IsCompleted);
         await store.Leases.RevokeAsync(0x1234);
         await using LockHandle held = await waiting;
 
         KeyValue pair = Assert.Single((await store.RangeAsync(KeyRange.Prefix("job/"))).Items);
         Assert.Equal(($"job/{pair.Lease:x}", "", held.FencingToken), (pair.KeyText, pair.ValueText, pair.CreateRevision));
-    }
+    });
 
     [Theory]
     [InlineData(0x12ab, "12ab", true)]
@@ -166,22 +167,21 @@ public sealed class LockTests
     [InlineData(-0x12ab, "-12ab", true)]
     [InlineData(0x12ab, "12ac", false)]
     [InlineData(0x12ab, "", false)]
-    public async Task A_key_is_in_the_wait_queue_only_if_named_after_its_lease(long lease, string name, bool isInLine)
-    {
-        await using OneMember member = await OneMember.OpenAsync();
-        await member.Store.Leases.GrantAsync(TimeSpan.FromMinutes(10), lease);
-        await member.Store.PutAsync($"job/{name}", "", new PutOptions { Lease = lease });
+    public void A_key_is_in_the_wait_queue_only_if_named_after_its_lease(long lease, string name, bool isInLine) =>
+        SimulatedMember.Run(async member =>
+        {
+            await member.Store.Leases.GrantAsync(TimeSpan.FromMinutes(10), lease);
+            await member.Store.PutAsync($"job/{name}", "", new PutOptions { Lease = lease });
 
-        await using LockHandle? held = await member.Store.Locks.TryAcquireAsync("job");
+            await using LockHandle? held = await member.Store.Locks.TryAcquireAsync("job");
 
-        Assert.Equal(isInLine, held is null);
-    }
+            Assert.Equal(isInLine, held is null);
+        });
 
     [Fact]
-    public async Task A_lock_stays_exclusive_when_KeysOnly_reads_omit_leases_like_etcd_3_7()
+    public void A_lock_stays_exclusive_when_KeysOnly_reads_omit_leases_like_etcd_3_7() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store) { OmitsLeases = true };
+        InterposedClient store = new(member.Store) { OmitsLeases = true };
         await store.PutAsync("job/2024", "data");
 
         await using LockHandle held = await store.Locks.AcquireAsync("job");
@@ -189,12 +189,11 @@ public sealed class LockTests
         Assert.Null(await store.Locks.TryAcquireAsync("job"));
         Assert.Null(await store.Locks.AcquireOrDefaultAsync("job", new LockOptions { WaitTimeout = TimeSpan.FromMilliseconds(1) }));
         Assert.Equal(held.FencingToken, (await store.Elections.GetLeaderAsync("job"))?.FencingToken);
-    }
+    });
 
     [Fact]
-    public async Task A_lock_name_with_a_slash_is_independent_of_its_prefix()
+    public void A_lock_name_with_a_slash_is_independent_of_its_prefix() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
 
         await using LockHandle inner = await locks.AcquireAsync("a/b");
@@ -202,7 +201,7 @@ public sealed class LockTests
 
         Assert.NotNull(outer);
         Assert.Null(await locks.TryAcquireAsync("a/b"));
-    }
+    });
 
     [Fact]
     public async Task A_lock_stays_exclusive_across_members_during_a_leadership_transfer()
@@ -227,6 +226,9 @@ public sealed class LockTests
 
         Assert.Equal(30, turns);
     }
+
+    internal static Task UntilInLineAsync(SimulatedMember member, string name, int count) =>
+        member.UntilAsync(async () => await member.Store.CountAsync(KeyRange.Prefix(name + "/")) == count, $"'{name}' has {count} keys");
 
     internal static Task UntilInLineAsync(KeyValueStore store, string name, int count) =>
         Until.True(async () => await store.CountAsync(KeyRange.Prefix(name + "/")) == count, $"{count} stand in the line of '{name}'");

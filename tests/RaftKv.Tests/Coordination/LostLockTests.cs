@@ -9,16 +9,15 @@ namespace RaftKv.Tests.Coordination;
 public sealed class LostLockTests
 {
     [Fact]
-    public async Task A_lock_whose_renewal_fails_is_reported_lost_before_its_lease_expires()
+    public void A_lock_whose_renewal_fails_is_reported_lost_before_its_lease_expires() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         ManualTime time = new();
         await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
         HeldLease lease = held.WaitEntry.Lease;
 
         time.Advance(TimeSpan.FromMinutes(8.9));
-        await Until.True(() => lease.SentAt == time.GetTimestamp(), "the lock was kept alive");
+        await member.UntilAsync(() => lease.SentAt == time.GetTimestamp(), "the lock was kept alive");
         store.Before = call => call == "KeepAlive" ? Interposed.NoLeader(call) : Task.CompletedTask;
         time.Advance(TimeSpan.FromMinutes(8.9));
         Assert.True(held.IsHeld && !held.Lost.IsCancellationRequested);
@@ -28,13 +27,12 @@ public sealed class LostLockTests
         Assert.True(held.Lost.IsCancellationRequested);
         // For the others its time is not over yet.
         Assert.Null(await member.Store.Locks.TryAcquireAsync("job"));
-    }
+    });
 
     [Fact]
-    public async Task Lease_time_is_measured_from_sending_the_request_and_not_from_its_response()
+    public void Lease_time_is_measured_from_sending_the_request_and_not_from_its_response() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         ManualTime time = new();
         store.After = call =>
         {
@@ -48,90 +46,84 @@ public sealed class LostLockTests
         time.Advance(TimeSpan.FromMinutes(4.1));
 
         Assert.False(held.IsHeld);
-    }
+    });
 
     [Fact]
-    public async Task A_holder_is_notified_when_its_lease_is_revoked()
+    public void A_holder_is_notified_when_its_lease_is_revoked() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
         LockHandle held = await new Coordinator(member.Store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
 
         await member.Store.Leases.RevokeAsync(Assert.Single(await member.Store.Leases.ListAsync()));
         time.Advance(TimeSpan.FromMinutes(3));
 
-        await Until.True(() => held.Lost.IsCancellationRequested, "the holder is told");
+        await member.UntilAsync(() => held.Lost.IsCancellationRequested, "the holder is told");
         Assert.False(held.IsHeld);
         Assert.Equal(ReleaseOutcome.Lost, await held.ReleaseAsync());
-    }
+    });
 
     [Fact]
-    public async Task A_holder_without_a_watch_detects_its_deleted_key_at_the_next_keep_alive()
+    public void A_holder_without_a_watch_detects_its_deleted_key_at_the_next_keep_alive() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store) { RefusesWatches = true };
+        InterposedClient store = new(member.Store) { RefusesWatches = true };
         ManualTime time = new();
         await using LockHandle held = await new Coordinator(store, time).Locks.AcquireAsync("job", LockTests.TenMinutes);
         time.Advance(TimeSpan.FromSeconds(1));
-        await Until.True(() => store.Calls.Contains("Watch"), "it has tried to watch");
+        await member.UntilAsync(() => store.Calls.Contains("Watch"), "it has tried to watch");
 
         await member.Store.DeleteAsync(KeyRange.Prefix("job/"));
         time.Advance(TimeSpan.FromMinutes(3));
 
-        await Until.True(() => held.Lost.IsCancellationRequested, "the holder is told");
-    }
+        await member.UntilAsync(() => held.Lost.IsCancellationRequested, "the holder is told");
+    });
 
     [Fact]
-    public async Task A_waiter_in_the_same_process_gets_the_lock_when_the_holders_key_is_deleted()
+    public void A_waiter_in_the_same_process_gets_the_lock_when_the_holders_key_is_deleted() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         await using LockHandle held = await store.Locks.AcquireAsync("job", LockTests.TenMinutes);
         Task<LockHandle> waiting = store.Locks.AcquireAsync("job").AsTask();
-        await LockTests.UntilInLineAsync(store, "job", 2);
+        await LockTests.UntilInLineAsync(member, "job", 2);
 
         await store.DeleteAsync(KeyRange.Single(held.WaitEntry.Key));
 
         await using LockHandle next = await waiting;
-        await Until.True(() => held.Lost.IsCancellationRequested, "the holder is told");
+        await member.UntilAsync(() => held.Lost.IsCancellationRequested, "the holder is told");
         Assert.True(next.IsHeld);
-    }
+    });
 
     [Fact]
-    public async Task A_service_instance_registers_again_when_its_key_is_deleted()
+    public void A_service_instance_registers_again_when_its_key_is_deleted() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         HoldOptions forLong = new() { TimeToLive = TimeSpan.FromHours(1) };
         await using ServiceRegistration offer = await member.Store.Services.RegisterAsync("billing", "here"u8.ToArray(), forLong);
 
         await member.Store.DeleteAsync(KeyRange.Prefix("billing/"));
 
-        await Until.True(async () => (await member.Store.Services.ListAsync("billing")).Count == 1, "it is listed again");
-    }
+        await member.UntilAsync(async () => (await member.Store.Services.ListAsync("billing")).Count == 1, "it is listed again");
+    });
 
     [Fact]
-    public async Task A_waiter_whose_lease_expires_rejoins_the_wait_queue()
+    public void A_waiter_whose_lease_expires_rejoins_the_wait_queue() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle held = await store.Locks.AcquireAsync("job");
         ManualTime time = new();
         LockOptions patient = new() { TimeToLive = TimeSpan.FromMinutes(10), WaitTimeout = Timeout.InfiniteTimeSpan };
         Task<LockHandle> waiting = new Coordinator(store, time).Locks.AcquireAsync("job", patient).AsTask();
-        await LockTests.UntilInLineAsync(store, "job", 2);
+        await LockTests.UntilInLineAsync(member, "job", 2);
         long place = await NewestAsync(store);
 
         time.Advance(TimeSpan.FromHours(1));
-        await Until.True(async () => await NewestAsync(store) > place, "it stands in the line again");
+        await member.UntilAsync(async () => await NewestAsync(store) > place, "it stands in the line again");
         await held.DisposeAsync();
 
         Assert.True((await waiting).FencingToken > place);
-    }
+    });
 
     [Fact]
-    public async Task Acquiring_a_lock_succeeds_even_if_the_cached_lease_was_revoked()
+    public void Acquiring_a_lock_succeeds_even_if_the_cached_lease_was_revoked() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         await (await store.Locks.AcquireAsync("job")).DisposeAsync();
         await store.Leases.RevokeAsync(Assert.Single(await store.Leases.ListAsync()));
@@ -139,12 +131,11 @@ public sealed class LostLockTests
         await using LockHandle? held = await store.Locks.TryAcquireAsync("job");
 
         Assert.True(held!.IsHeld);
-    }
+    });
 
     [Fact]
-    public async Task Writes_of_a_former_holder_fail()
+    public void Writes_of_a_former_holder_fail() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle held = await store.Locks.AcquireAsync("job");
         Transaction first = Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "mine"));
@@ -160,7 +151,7 @@ public sealed class LostLockTests
         Assert.Equal("mine", (await store.GetAsync("k"))!.ValueText);
         Assert.False((await store.TransactAsync(Transaction.When(held.Guard))).Succeeded);
         Assert.True(held.Lost.IsCancellationRequested && !held.IsHeld && next.FencingToken > held.FencingToken);
-    }
+    });
 
     private static async Task<long> NewestAsync(KeyValueStore store) =>
         (await store.RangeAsync(KeyRange.Prefix("job/"))).Items.Max(pair => pair.CreateRevision);

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using RaftKv.Coordination;
 using RaftKv.Node.Tests.Support;
-using RaftKv.Testing;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
@@ -13,9 +12,8 @@ public sealed class QueueTests
     private static readonly WaitOptions NoWait = new() { WaitTimeout = TimeSpan.Zero };
 
     [Fact]
-    public async Task Items_are_delivered_in_order_and_removed_when_completed()
+    public void Items_are_delivered_in_order_and_removed_when_completed() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         foreach (string item in new[] { "a", "b", "c" })
             await store.Queues.EnqueueAsync("jobs", KeyRange.Bytes(item));
@@ -34,7 +32,7 @@ public sealed class QueueTests
         await (await store.Queues.TakeAsync("jobs"))!.CompleteAsync();
         Assert.Null(await store.Queues.TakeAsync("jobs", NoWait));
         Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("jobs/")));
-    }
+    });
 
     [Fact]
     public async Task Each_item_is_processed_exactly_once_by_competing_consumers()
@@ -42,7 +40,7 @@ public sealed class QueueTests
         await using OneMember member = await OneMember.OpenAsync();
         Interposed[] processes = [new(member.Store), new(member.Store)];
         ConcurrentBag<string> done = [];
-        WaitOptions patient = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
+        WaitOptions patient = new() { TimeToLive = TimeSpan.FromMinutes(10), WaitTimeout = Timeout.InfiniteTimeSpan };
 
         Task takers = Task.WhenAll(Enumerable.Range(0, 8).Select(async i =>
         {
@@ -61,14 +59,14 @@ public sealed class QueueTests
     }
 
     [Fact]
-    public async Task An_item_is_redelivered_when_its_consumer_dies_and_that_consumer_cannot_complete_it()
+    public void An_item_is_redelivered_when_its_consumer_dies_and_that_consumer_cannot_complete_it() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         await store.Queues.EnqueueAsync("jobs", "a"u8.ToArray());
         QueueItem dead = (await store.Queues.TakeAsync("jobs"))!;
         Task<QueueItem?> waiting = store.Queues.TakeAsync("jobs").AsTask();
-        await LockTests.UntilInLineAsync(store, "jobs/takers", 1);
+        await LockTests.UntilInLineAsync(member, "jobs/takers", 1);
+        await member.SettleAsync();
         Assert.False(waiting.IsCompleted);
 
         await store.Leases.RevokeAsync(dead.WaitEntry.Lease.Id);
@@ -78,59 +76,58 @@ public sealed class QueueTests
         Assert.Equal((RaftKvError.LeaseNotFound, WriteOutcome.NotApplied), (late.Error, late.Outcome));
         await next!.CompleteAsync([Operation.Put("done", "once")]);
         Assert.Equal("once", (await store.GetAsync("done"))!.ValueText);
-    }
+    });
 
     [Fact]
-    public async Task A_paused_consumer_resumes_waiting_and_a_cancelled_consumer_leaves_no_key()
+    public void A_paused_consumer_resumes_waiting_and_a_cancelled_consumer_leaves_no_key() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         ManualTime time = new();
         WaitOptions patient = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
         Task<QueueItem?> frozen = new Coordinator(store, time).Queues.TakeAsync("jobs", patient).AsTask();
-        await LockTests.UntilInLineAsync(store, "jobs/takers", 1);
+        await LockTests.UntilInLineAsync(member, "jobs/takers", 1);
         using CancellationTokenSource givesUp = new();
         Task<QueueItem?> cancelled = store.Queues.TakeAsync("jobs", patient, givesUp.Token).AsTask();
-        await LockTests.UntilInLineAsync(store, "jobs/takers", 2);
+        await LockTests.UntilInLineAsync(member, "jobs/takers", 2);
 
         time.Advance(TimeSpan.FromHours(1));
-        await givesUp.CancelAsync();
+        givesUp.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         await store.Queues.EnqueueAsync("jobs", "a"u8.ToArray());
 
         await (await frozen)!.CompleteAsync();
         Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("jobs/")));
-    }
+    });
 
     [Fact]
-    public async Task Idle_consumers_of_several_processes_stop_checking_and_write_nothing()
+    public void Idle_consumers_of_several_processes_stop_checking_and_write_nothing() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         ManualTime time = new();
         using CancellationTokenSource stop = new();
         Coordinator[] processes = [new(store, time), new(store, time)];
         Task consumers = Task.WhenAll(
             Enumerable.Range(0, 2).Select(i => processes[i].Queues.TakeAsync("jobs", LockTests.TenMinutes, stop.Token).AsTask()));
-        await Until.True(() => store.Calls.Count(static call => call == "Watch") == 2, "both wait");
+        await member.UntilAsync(() => store.Calls.Count(static call => call == "Watch") == 2, "both wait");
         long revision = await member.Store.ReadBarrierAsync();
 
         time.Advance(TakerEviction.Interval);
-        await Until.True(() => store.Calls.Count(static call => call == "Watch") == 3, "the second has checked the queue");
+        await member.UntilAsync(() => store.Calls.Count(static call => call == "Watch") == 3, "the second has checked the queue");
         int calls = store.Calls.Count;
         time.Advance(20 * TakerEviction.Interval);
 
+        await member.SettleAsync();
         Assert.Equal((calls, revision), (store.Calls.Count, await member.Store.ReadBarrierAsync()));
-        await stop.CancelAsync();
+        stop.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => consumers);
-    }
+    });
 
     [Fact]
     public async Task The_status_ignores_the_applications_keys_and_follows_the_clock_of_expiring_keys()
     {
         ManualTime time = new() { Epoch = DateTimeOffset.UnixEpoch };
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members: 1, time);
-        KeyValueStore store = cluster.Members[0];
+        await using OneMember member = await OneMember.OpenAsync(leaseTime: time);
+        KeyValueStore store = member.Store;
         foreach (string key in new[] { "jobs/dead/0001", "jobs/items/0001", "jobs/items/0002" })
             await store.PutAsync(key, "record");
         await store.Queues.EnqueueAsync("jobs", "a"u8.ToArray());

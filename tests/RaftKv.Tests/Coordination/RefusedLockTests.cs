@@ -1,4 +1,5 @@
 using RaftKv.Coordination;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Coordination;
@@ -44,9 +45,8 @@ public sealed class RefusedLockTests
     }
 
     [Fact]
-    public async Task A_second_release_returns_ReleasedBefore_and_does_not_affect_the_next_holder()
+    public void A_second_release_returns_ReleasedBefore_and_does_not_affect_the_next_holder() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
         LockHandle held = await locks.AcquireAsync("job");
 
@@ -57,12 +57,11 @@ public sealed class RefusedLockTests
 
         Assert.Null(await locks.TryAcquireAsync("job"));
         Assert.True(next.IsHeld);
-    }
+    });
 
     [Fact]
-    public async Task Reacquiring_a_held_lock_times_out_and_reports_that_this_process_holds_it()
+    public void Reacquiring_a_held_lock_times_out_and_reports_that_this_process_holds_it() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Locks locks = member.Store.Locks;
         await using LockHandle held = await locks.AcquireAsync("job");
 
@@ -70,14 +69,13 @@ public sealed class RefusedLockTests
 
         Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
         Assert.Contains("This process itself holds it", refused.Message, StringComparison.Ordinal);
-        await LockTests.UntilInLineAsync(member.Store, "job", 1);
+        await LockTests.UntilInLineAsync(member, "job", 1);
         Assert.True(held.IsHeld);
-    }
+    });
 
     [Fact]
-    public async Task A_timeout_behind_another_process_does_not_report_this_process_as_the_holder()
+    public void A_timeout_behind_another_process_does_not_report_this_process_as_the_holder() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         await member.Store.Leases.GrantAsync(TimeSpan.FromMinutes(10), 0x1234);
         await member.Store.PutAsync("job/1234", "", new PutOptions { Lease = 0x1234 });
 
@@ -85,57 +83,55 @@ public sealed class RefusedLockTests
 
         Assert.Equal(RaftKvError.Timeout, refused.Error);
         Assert.DoesNotContain("This process itself", refused.Message, StringComparison.Ordinal);
-    }
+    });
 
     [Fact]
-    public async Task A_cancelled_wait_leaves_no_key_in_the_wait_queue()
+    public void A_cancelled_wait_leaves_no_key_in_the_wait_queue() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LockHandle held = await store.Locks.AcquireAsync("job");
         using CancellationTokenSource givesUp = new();
         Task<LockHandle> cancelled = store.Locks.AcquireAsync("job", cancellationToken: givesUp.Token).AsTask();
-        await LockTests.UntilInLineAsync(store, "job", 2);
+        await LockTests.UntilInLineAsync(member, "job", 2);
         Task<LockHandle> behind = store.Locks.AcquireAsync("job").AsTask();
-        await LockTests.UntilInLineAsync(store, "job", 3);
+        await LockTests.UntilInLineAsync(member, "job", 3);
 
-        await givesUp.CancelAsync();
+        givesUp.Cancel();
         OperationCanceledException ended = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
         Assert.Equal(givesUp.Token, ended.CancellationToken);
         Assert.Equal(2, await store.CountAsync(KeyRange.Prefix("job/")));
+        await member.SettleAsync();
         Assert.False(behind.IsCompleted);
         await held.DisposeAsync();
 
         await (await behind).DisposeAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => store.Locks.AcquireAsync("job", cancellationToken: givesUp.Token).AsTask());
         Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("job/")));
-    }
+    });
 
     [Fact]
-    public async Task A_wait_cancelled_while_its_key_is_being_written_leaves_no_key_or_lease()
+    public void A_wait_cancelled_while_its_key_is_being_written_leaves_no_key_or_lease() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         using CancellationTokenSource givesUp = new();
-        store.After = async call =>
+        store.After = call =>
         {
             if (call != "Transact")
-                return;
-            await givesUp.CancelAsync();
-            givesUp.Token.ThrowIfCancellationRequested();
+                return Task.CompletedTask;
+            givesUp.Cancel();
+            return Task.FromCanceled(givesUp.Token);
         };
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => store.Locks.AcquireAsync("job", cancellationToken: givesUp.Token).AsTask());
 
         Assert.Equal(0, await member.Store.CountAsync(KeyRange.Prefix("job/")));
         Assert.Empty(await member.Store.Leases.ListAsync());
-    }
+    });
 
     [Fact]
-    public async Task Without_quorum_acquiring_fails_and_releasing_has_an_unknown_outcome()
+    public void Without_quorum_acquiring_fails_and_releasing_has_an_unknown_outcome() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         LockHandle held = await store.Locks.AcquireAsync("job");
         store.Before = Interposed.NoLeader;
 
@@ -143,12 +139,13 @@ public sealed class RefusedLockTests
         Assert.Equal((RaftKvError.NoLeader, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));
         Assert.Equal(ReleaseOutcome.Unknown, await held.ReleaseAsync());
         Assert.True(held.Lost.IsCancellationRequested);
-    }
+    });
 
     [Fact]
     public async Task Closing_the_store_fails_waiters_and_new_calls_and_notifies_holders()
     {
-        OneMember member = await OneMember.OpenAsync();
+        ManualTime time = new();
+        OneMember member = await OneMember.OpenAsync(leaseTime: time);
         Locks locks = member.Store.Locks;
         LockHandle held = await locks.AcquireAsync("job", new LockOptions { TimeToLive = TimeSpan.FromMilliseconds(400) });
         Task<LockHandle> waiting = locks.AcquireAsync("job").AsTask();
@@ -157,13 +154,14 @@ public sealed class RefusedLockTests
         Task<bool> observes = observer.MoveNextAsync().AsTask();
 
         await member.DisposeAsync();
+        time.Advance(TimeSpan.FromMilliseconds(400));
 
         Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => waiting)).Error);
         Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => observes)).Error);
         Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => locks.AcquireAsync("job").AsTask())).Error);
         await using IAsyncEnumerator<Leadership> leads = member.Store.Elections.LeadAsync("election", default).GetAsyncEnumerator();
         Assert.Equal(RaftKvError.Stopped, (await Assert.ThrowsAsync<RaftKvException>(() => leads.MoveNextAsync().AsTask())).Error);
-        await Node.Tests.Support.Until.True(() => held.Lost.IsCancellationRequested, "the holder is told");
+        await Until.True(() => held.Lost.IsCancellationRequested, "the holder is told");
         Assert.NotEqual(ReleaseOutcome.Released, await held.ReleaseAsync());
     }
 }

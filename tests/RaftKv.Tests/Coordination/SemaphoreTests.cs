@@ -13,56 +13,56 @@ public sealed class SemaphoreTests
         await using OneMember member = await OneMember.OpenAsync();
         Semaphores[] processes = [member.Store.Semaphores, new Interposed(member.Store).Semaphores];
         int inside = 0;
-        int most = 0;
+        TaskCompletionSource full = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         await Task.WhenAll(Enumerable.Range(0, 40).Select(async i =>
         {
-            await using SemaphoreHandle held = await processes[i % 2].AcquireAsync("downloads", 3);
+            await using SemaphoreHandle held = await processes[i % 2].AcquireAsync("downloads", 3, LockTests.TenMinutes);
             int now = Interlocked.Increment(ref inside);
             Assert.InRange(now, 1, 3);
-            InterlockedMax(ref most, now);
+            // The first holders stay until the semaphore is full, which proves that they hold it together.
+            if (now == 3)
+                full.TrySetResult();
+            await full.Task.WaitAsync(Until.Patience);
             await member.Store.PutAsync("k", $"{i}");
             Interlocked.Decrement(ref inside);
         }));
-
-        Assert.True(most > 1, "nobody held it together with another");
     }
 
     [Fact]
-    public async Task A_release_admits_the_next_waiter_and_skips_a_cancelled_one()
+    public void A_release_admits_the_next_waiter_and_skips_a_cancelled_one() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         SemaphoreHandle first = await store.Semaphores.AcquireAsync("s", 2);
         SemaphoreHandle second = await store.Semaphores.AcquireAsync("s", 2);
         using CancellationTokenSource givesUp = new();
         Task<SemaphoreHandle> third = store.Semaphores.AcquireAsync("s", 2, cancellationToken: givesUp.Token).AsTask();
-        await LockTests.UntilInLineAsync(store, "s", 3);
+        await LockTests.UntilInLineAsync(member, "s", 3);
         Task<SemaphoreHandle> fourth = store.Semaphores.AcquireAsync("s", 2).AsTask();
-        await LockTests.UntilInLineAsync(store, "s", 4);
+        await LockTests.UntilInLineAsync(member, "s", 4);
 
-        await givesUp.CancelAsync();
+        givesUp.Cancel();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => third);
+        await member.SettleAsync();
         Assert.False(fourth.IsCompleted);
         await second.DisposeAsync();
 
         Assert.True((await fourth).FencingToken > second.FencingToken && first.IsHeld);
-    }
+    });
 
     // The third looks for the first time only when a place is free already. The fourth saw it waiting, and waits for a word of it.
     [Fact]
-    public async Task A_caller_that_acquires_on_its_first_check_notifies_the_waiter_behind_it()
+    public void A_caller_that_acquires_on_its_first_check_notifies_the_waiter_behind_it() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         SemaphoreHandle[] held = [await store.Semaphores.AcquireAsync("s", 2), await store.Semaphores.AcquireAsync("s", 2)];
         TaskCompletionSource looks = new();
-        Interposed slow = new(store) { Before = call => call == "RangeHere" ? looks.Task : Task.CompletedTask };
+        InterposedClient slow = new(store) { Before = call => call == "RangeHere" ? looks.Task : Task.CompletedTask };
         Task<SemaphoreHandle> third = slow.Semaphores.AcquireAsync("s", 2).AsTask();
-        await LockTests.UntilInLineAsync(store, "s", 3);
-        Interposed other = new(store);
+        await LockTests.UntilInLineAsync(member, "s", 3);
+        InterposedClient other = new(store);
         Task<SemaphoreHandle> fourth = other.Semaphores.AcquireAsync("s", 2).AsTask();
-        await Until.True(() => other.Calls.Contains("Watch"), "the fourth waits for the third");
+        await member.UntilAsync(() => other.Calls.Contains("Watch"), "the fourth waits for the third");
 
         await held[0].DisposeAsync();
         looks.SetResult();
@@ -70,30 +70,29 @@ public sealed class SemaphoreTests
         await held[1].DisposeAsync();
 
         Assert.True((await fourth).IsHeld);
-    }
+    });
 
     [Fact]
-    public async Task Releasing_a_semaphore_admits_one_waiter_without_waking_all_the_others()
+    public void Releasing_a_semaphore_admits_one_waiter_without_waking_all_the_others() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         Semaphores semaphores = new Coordinator(store, new ManualTime()).Semaphores;
         Task<SemaphoreHandle> AcquireAsync() => semaphores.AcquireAsync("s", 2, LockTests.TenMinutes).AsTask();
         SemaphoreHandle[] held = [await AcquireAsync(), await AcquireAsync()];
         Task<SemaphoreHandle>[] places = [.. Enumerable.Range(0, 30).Select(_ => AcquireAsync())];
-        await Until.True(() => store.Calls.Count(call => call == "Watch") == places.Length, "all wait");
+        await member.UntilAsync(() => store.Calls.Count(call => call == "Watch") == places.Length, "all wait");
 
         store.Calls.Clear();
         await held[0].DisposeAsync();
         await Task.WhenAny(places);
-        await Until.True(() => store.Calls.Contains("Watch"), "the next one looks at all who hold it");
+        await member.UntilAsync(() => store.Calls.Contains("Watch"), "the next one looks at all who hold it");
+        await member.SettleAsync();
         Assert.Equal(["RangeHere", "RangeHere", "Transact", "Transact", "Watch"], store.Calls.Order(StringComparer.Ordinal));
-    }
+    });
 
     [Fact]
-    public async Task A_limit_of_zero_is_rejected_and_a_timed_out_waiter_leaves_no_key()
+    public void A_limit_of_zero_is_rejected_and_a_timed_out_waiter_leaves_no_key() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Semaphores semaphores = member.Store.Semaphores;
         await using SemaphoreHandle held = await semaphores.AcquireAsync("s", 1);
 
@@ -103,11 +102,5 @@ public sealed class SemaphoreTests
             () => semaphores.AcquireAsync("s", 1, new WaitOptions { WaitTimeout = TimeSpan.Zero }).AsTask());
         Assert.Equal((RaftKvError.Timeout, WriteOutcome.NotApplied), (late.Error, late.Outcome));
         Assert.Equal(1, await member.Store.CountAsync(KeyRange.Prefix("s/")));
-    }
-
-    private static void InterlockedMax(ref int most, int now)
-    {
-        for (int seen = most; seen < now;)
-            seen = Interlocked.CompareExchange(ref most, now, seen) is var found && found == seen ? now : found;
-    }
+    });
 }

@@ -8,9 +8,8 @@ namespace RaftKv.Tests.Coordination;
 public sealed class ServiceTests
 {
     [Fact]
-    public async Task An_observer_sees_the_instances_of_a_service_and_each_change()
+    public void An_observer_sees_the_instances_of_a_service_and_each_change() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         Services services = member.Store.Services;
         await using IAsyncEnumerator<IReadOnlyList<ServiceInstance>> seen = services.ObserveAsync("billing").GetAsyncEnumerator();
         Assert.True(await seen.MoveNextAsync());
@@ -26,13 +25,12 @@ public sealed class ServiceTests
 
         Assert.Equal(["b:1"], (await services.ListAsync("billing")).Select(instance => instance.ValueText));
         Assert.Empty(await services.ListAsync("shipping"));
-    }
+    });
 
     [Fact]
-    public async Task An_instance_whose_lease_expired_registers_again()
+    public void An_instance_whose_lease_expired_registers_again() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
-        Interposed store = new(member.Store);
+        InterposedClient store = new(member.Store);
         ManualTime time = new();
         Services services = new Coordinator(store, time).Services;
         await using ServiceRegistration registration = await services.RegisterAsync("billing", "a:1"u8.ToArray());
@@ -40,10 +38,10 @@ public sealed class ServiceTests
 
         store.Before = call => call == "Grant" ? Interposed.NoLeader(call) : Task.CompletedTask;
         time.Advance(TimeSpan.FromMinutes(1));
-        await Until.True(() => store.Calls.Count(call => call == "Grant") == 2 && time.Waiting > 0, "it tries to come back");
+        await member.UntilAsync(() => store.Calls.Count(call => call == "Grant") == 2 && time.Waiting > 0, "it tries to come back");
         Assert.Empty(await services.ListAsync("billing"));
         store.Before = static _ => Task.CompletedTask;
-        await Until.True(
+        await member.UntilAsync(
             async () =>
             {
                 time.Advance(TimeSpan.FromSeconds(1));
@@ -52,7 +50,7 @@ public sealed class ServiceTests
             "it is back");
 
         Assert.True((await services.ListAsync("billing"))[0].Since > since);
-    }
+    });
 
     [Fact]
     public async Task A_registration_ends_with_its_store()

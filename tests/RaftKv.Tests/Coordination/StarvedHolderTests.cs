@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using RaftKv.Coordination;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
@@ -12,14 +11,16 @@ public sealed class StarvedHolderTests
     [Fact]
     public async Task A_lock_is_renewed_released_and_reacquired_while_the_thread_pool_is_starved()
     {
-        await using OneMember member = await OneMember.OpenAsync();
+        SteppedClock clock = new();
+        await using OneMember member = await OneMember.OpenAsync(leaseTime: clock);
         LockOptions brief = new() { TimeToLive = TimeSpan.FromSeconds(1) };
         LockHandle held = await member.Store.Locks.AcquireAsync("job", brief);
         await StarvedPool.During(() =>
         {
-            Stopwatch all = Stopwatch.StartNew();
-            while (all.Elapsed < 2 * brief.TimeToLive)
+            while (clock.GetElapsedTime(0) < 2 * brief.TimeToLive)
             {
+                clock.Advance(0.4 * brief.TimeToLive);
+                Assert.True(SpinWait.SpinUntil(() => held.WaitEntry.Lease.SentAt == clock.GetTimestamp(), Until.Patience), "No renewal succeeded.");
                 member.Store.PutAsync("k", "v").AsTask().Wait();
                 Assert.True(held.IsHeld);
             }
@@ -27,5 +28,17 @@ public sealed class StarvedHolderTests
             LockHandle next = member.Store.Locks.AcquireAsync("job", brief).AsTask().Result;
             next.DisposeAsync().AsTask().Wait();
         });
+    }
+
+    // Its timers are the system's, which need the thread pool. Only the member's own timer can therefore renew the lease.
+    private sealed class SteppedClock : TimeProvider
+    {
+        private long _ticks;
+
+        public override long TimestampFrequency => TimeSpan.TicksPerSecond;
+
+        public override long GetTimestamp() => Volatile.Read(ref _ticks);
+
+        public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
     }
 }

@@ -69,7 +69,7 @@ public sealed class AlarmTests
     {
         SimulatedDisk disk = new(new Raft.SplittableRandom(1));
         await using KeyValueStore store = await KeyValueStore.OpenAsync(
-            new KeyValueStoreOptions { Storage = disk.Root, StoreBytesMax = BytesMax, AlarmsStay = true }, Cancel);
+            new() { Storage = disk.Root, StoreBytesMax = BytesMax, AlarmsStay = true, RequestTimeout = OneMember.RequestTime }, Cancel);
         byte[] value = Incompressible.Bytes((int)BytesMax / 4);
         while (store.Alarms.Current.Count == 0)
         {

@@ -1,6 +1,7 @@
 using RaftKv.Leases;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
+using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Tests.Leases;
@@ -86,54 +87,54 @@ public sealed class DeploymentTests
     }
 
     [Fact]
-    public async Task A_transfer_of_leadership_does_not_extend_a_held_lease()
+    public void A_transfer_of_leadership_does_not_extend_a_held_lease() => SimulatedMember.Run(3, _time, async member =>
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, _time);
-        KeyValueStore leader = await cluster.WaitForLeaderAsync();
+        KeyValueStore leader = member.Store;
         await leader.Leases.GrantAsync(100 * Second, 1);
         _time.Advance(30 * Second);
 
         await leader.TransferLeadershipAsync();
 
-        await Until.True(async () => (await leader.Leases.GetAsync(1))!.Remaining == 70 * Second, "the next leader has the deadline");
-    }
+        await member.UntilAsync(async () => (await leader.Leases.GetAsync(1))!.Remaining == 70 * Second, "the next leader has the deadline");
+    });
 
     [Fact]
-    public async Task Time_without_quorum_does_not_count_against_a_lease_on_a_running_member()
+    public void Time_without_quorum_does_not_count_against_a_lease_on_a_running_member() => SimulatedMember.Run(3, _time, async member =>
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, _time);
-        KeyValueStore leader = await cluster.WaitForLeaderAsync();
+        KeyValueStore leader = member.Store;
         await PutBothAsync(leader, 100 * Second);
         _time.Advance(60 * Second);
-        cluster.Partition(cluster.Members[0]);
-        cluster.Partition(cluster.Members[1]);
-        await Until.True(() => cluster.Members.All(static member => member.Leader is null), "no member knows a leader");
+        await member.SettleAsync();
+        foreach (KeyValueStore store in member.Stores)
+            member.Cluster.Network.Isolate(store.Status.NodeId, member.Cluster.Nodes.Select(static node => node.Id));
+        await member.UntilAsync(() => member.Stores.All(static store => store.Leader is null), "no member knows a leader");
 
         _time.Advance(TimeSpan.FromHours(1));
-        cluster.Heal();
+        member.Cluster.Heal();
 
-        await UntilServedAsync(cluster);
-        await UntilGoneAsync(cluster, "expiring");
+        await member.UntilAsync(() => member.Stores.All(static store => store.Leader is not null), "all members know a leader");
+        await member.UntilAsync(async () => await leader.GetAsync("expiring") is null, "the key expires");
         Assert.Equal(40 * Second, (await leader.Leases.GetAsync(1))!.Remaining);
-    }
+    });
 
     [Fact]
-    public async Task Logging_the_clock_creates_no_revision_and_stops_when_there_are_no_leases()
+    public void Logging_the_clock_creates_no_revision_and_stops_when_there_are_no_leases() => SimulatedMember.Run(1, _time, async member =>
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time);
-        KeyValueStore store = cluster.Members[0];
+        KeyValueStore store = member.Store;
         await store.Leases.GrantAsync(TimeSpan.FromDays(1), 1);
         (long revision, long granted) = (store.Status.Revision, store.Status.Applied.Value);
 
         _time.Advance(TimeSpan.FromHours(1));
-        await Until.True(() => store.Status.Applied.Value > granted, "the clock is logged");
+        await member.UntilAsync(() => store.Status.Applied.Value > granted, "the clock is logged");
         await store.Leases.RevokeAsync(1);
         long? before = await store.Records.ChangeAsync([new() { Name = "mark" }]);
         _time.Advance(TimeSpan.FromDays(2));
+        await member.SettleAsync();
 
         Assert.Equal(before + 1, await store.Records.ChangeAsync([new() { Name = "mark" }]));
+        await member.SettleAsync();
         Assert.Equal(revision, store.Status.Revision);
-    }
+    });
 
     private static async Task PutBothAsync(KeyValueStore store, TimeSpan life)
     {

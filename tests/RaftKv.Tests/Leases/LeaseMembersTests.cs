@@ -1,10 +1,9 @@
 using RaftKv.Leases;
-using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Tests.Leases;
 
-/// <summary>Leases of three members over real sockets: any of them takes every call, and whoever leads keeps the time.</summary>
+/// <summary>Leases of three members: any of them takes every call, and whoever leads keeps the time.</summary>
 public sealed class LeaseMembersTests
 {
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
@@ -34,17 +33,16 @@ public sealed class LeaseMembersTests
     }
 
     [Fact]
-    public async Task A_lease_that_is_not_renewed_expires_under_the_next_leader()
+    public void A_lease_that_is_not_renewed_expires_under_the_next_leader() => SimulatedMember.Run(3, leaseTime: null, async member =>
     {
-        await using Trio trio = await Trio.OpenAsync();
-        int leader = await trio.UntilLeaderAsync();
-        await trio.Stores[leader].Leases.GrantAsync(TimeSpan.FromSeconds(1), 5, Cancel);
-        await trio.Stores[leader].PutAsync("k", "v", new PutOptions { Lease = 5 }, Cancel);
+        await member.Store.Leases.GrantAsync(TimeSpan.FromSeconds(1), 5, Cancel);
+        await member.Store.PutAsync("k", "v", new PutOptions { Lease = 5 }, Cancel);
 
-        await trio.MoveLeaderAsync();
+        Assert.NotEqual(member.Store.Status.NodeId, await member.Store.TransferLeadershipAsync());
+        Assert.NotNull(await member.Store.GetAsync("k", cancellationToken: Cancel));
 
-        await Until.True(
-            async () => await trio.Stores[leader].GetAsync("k", cancellationToken: Cancel) is null, "the key ends with its lease");
-        Assert.Empty(await trio.Stores[leader].Leases.ListAsync(Cancel));
-    }
+        await member.UntilAsync(
+            async () => await member.Store.GetAsync("k", cancellationToken: Cancel) is null, "the key ends with its lease");
+        Assert.Empty(await member.Store.Leases.ListAsync(Cancel));
+    });
 }

@@ -14,9 +14,8 @@ public sealed class LeaseTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task An_expiring_lease_deletes_all_its_keys_in_one_revision()
+    public void An_expiring_lease_deletes_all_its_keys_in_one_revision() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         KeyValueStore store = member.Store;
         LeaseGrant lease = await store.Leases.GrantAsync(TimeSpan.FromMilliseconds(50), cancellationToken: Cancel);
 
@@ -34,7 +33,7 @@ public sealed class LeaseTests
         Assert.Null(await store.Leases.GetAsync(lease.Id, cancellationToken: Cancel));
         RaftKvException late = await Assert.ThrowsAsync<RaftKvException>(() => store.Leases.KeepAliveAsync(lease.Id, Cancel).AsTask());
         Assert.Equal((RaftKvError.LeaseNotFound, WriteOutcome.NotApplied), (late.Error, late.Outcome));
-    }
+    });
 
     [Fact]
     public async Task A_lease_reports_its_keys_and_remaining_time()

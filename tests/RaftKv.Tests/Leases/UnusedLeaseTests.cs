@@ -19,22 +19,23 @@ public sealed class UnusedLeaseTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public async Task A_key_rewritten_with_random_TTLs_keeps_one_lease_until_it_is_deleted(int members)
-    {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
-        KeyValueStore store = await cluster.WaitForLeaderAsync();
-        long own = (await store.Leases.GrantAsync(TimeSpan.FromDays(1))).Id;
-        Random random = new(1);
-        await Task.WhenAll(Enumerable.Range(0, 300).Select(
-            _ => store.PutAsync("k", "", new PutOptions { TimeToLive = TimeSpan.FromHours(random.Next(1, 720)) }).AsTask()));
-        long revision = store.Status.Revision;
+    public void A_key_rewritten_with_random_TTLs_keeps_one_lease_until_it_is_deleted(int members) =>
+        SimulatedMember.Run(members, _time, async member =>
+        {
+            KeyValueStore store = member.Store;
+            long own = (await store.Leases.GrantAsync(TimeSpan.FromDays(1))).Id;
+            Random random = new(1);
+            await Task.WhenAll(Enumerable.Range(0, 300).Select(
+                _ => store.PutAsync("k", "", new PutOptions { TimeToLive = TimeSpan.FromHours(random.Next(1, 720)) }).AsTask()));
+            long revision = store.Status.Revision;
 
-        await UntilLeasesAsync(store, own, (await store.GetAsync("k"))!.Lease);
-        Assert.Equal(revision, store.Status.Revision);
+            await UntilLeasesAsync(member, own, (await store.GetAsync("k"))!.Lease);
+            await member.SettleAsync();
+            Assert.Equal(revision, store.Status.Revision);
 
-        await store.DeleteAsync("k");
-        await UntilLeasesAsync(store, own);
-    }
+            await store.DeleteAsync("k");
+            await UntilLeasesAsync(member, own);
+        });
 
     [Theory, Long]
     [InlineData(1)]
@@ -58,19 +59,18 @@ public sealed class UnusedLeaseTests
     }
 
     [Fact]
-    public async Task A_writer_whose_unused_lease_was_removed_gets_a_new_one()
+    public void A_writer_whose_unused_lease_was_removed_gets_a_new_one() => SimulatedMember.Run(1, _time, async member =>
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time);
-        KeyValueStore store = cluster.Members[0];
+        KeyValueStore store = member.Store;
         await store.PutAsync("k", "", Month);
         await store.PutAsync("k", "permanent");
-        await UntilLeasesAsync(store);
+        await UntilLeasesAsync(member);
 
         await store.PutAsync("k", "", Month);
 
         LeaseStatus lease = (await store.Leases.GetAsync((await store.GetAsync("k"))!.Lease))!;
         Assert.InRange(lease.Remaining, Month.TimeToLive!.Value, TimeSpan.FromDays(31));
-    }
+    });
 
     [Fact]
     public void An_unused_lease_survives_if_a_key_is_attached_before_its_removal_is_applied()
@@ -86,6 +86,13 @@ public sealed class UnusedLeaseTests
 
         Assert.Equal([true, false], ids.Select(leases.Has));
         Assert.NotNull(batch.Get("k"u8));
+    }
+
+    private Task UntilLeasesAsync(SimulatedMember member, params long[] expected)
+    {
+        _time.Advance(Idle);
+        return member.UntilAsync(
+            async () => (await member.Store.Leases.ListAsync()).Order().SequenceEqual(expected.Order()), "the unused leases are removed");
     }
 
     private async Task UntilLeasesAsync(KeyValueStore store, params long[] expected)

@@ -42,16 +42,15 @@ public sealed partial class ObjectLimitTests
     }
 
     [Fact]
-    public async Task A_command_rejected_by_its_validation_does_not_copy_the_state()
+    public void A_command_rejected_by_its_validation_does_not_copy_the_state() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         Bank before = await bank.QueryAsync(state => state);
 
         await Assert.ThrowsAsync<KeyNotFoundException>(async () => await bank.ExecuteAsync(new Empty("nobody")));
 
         Assert.Same(before, await bank.QueryAsync(state => state));
-    }
+    });
 
     [Theory]
     [InlineData(true)]

@@ -56,9 +56,8 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task Truncation_keeps_a_new_entry_from_a_writer_that_is_far_behind()
+    public void Truncation_keeps_a_new_entry_from_a_writer_that_is_far_behind() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         for (int i = 0; i < 4; i++)
             await bank.ExecuteAsync(new Note("early"));
@@ -72,7 +71,7 @@ public sealed class ObjectSnapshotTests
 
         Assert.Equal(1, await member.Store.CountAsync(Keys.Entries));
         Assert.Equal((5, "late"), await Open(member.Store).QueryAsync(state => (state.Notes.Count, state.Notes[^1])));
-    }
+    });
 
     [Fact]
     public async Task Deleted_commands_and_snapshots_leave_the_store_and_its_history()
@@ -135,9 +134,8 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task A_nondeterministic_command_is_detected_by_one_replica_and_the_others_adopt_its_state()
+    public void A_nondeterministic_command_is_detected_by_one_replica_and_the_others_adopt_its_state() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
         await other.QueryAsync(_ => 0);
         await bank.ExecuteAsync(new ReadClock());
@@ -148,12 +146,11 @@ public sealed class ObjectSnapshotTests
         Assert.Equal(await bank.QueryAsync(state => state.Notes[0]), await other.QueryAsync(state => state.Notes[0]));
         Assert.Contains("is not deterministic: the same commands gave another state", bank.Warning, StringComparison.Ordinal);
         Assert.Contains("is not deterministic: another replica had another state", other.Warning, StringComparison.Ordinal);
-    }
+    });
 
     [Fact]
-    public async Task A_query_that_mutates_the_state_is_detected_and_does_not_affect_the_snapshot()
+    public void A_query_that_mutates_the_state_is_detected_and_does_not_affect_the_snapshot() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.QueryAsync(state => state.Accounts.Remove("reserve"));
 
@@ -161,7 +158,7 @@ public sealed class ObjectSnapshotTests
 
         Assert.Contains("a query must not change the state", bank.Warning, StringComparison.Ordinal);
         Assert.Equal(Bank.Total, await Open(member.Store).QueryAsync(state => state.Sum()));
-    }
+    });
 
     [Fact]
     public async Task Dictionary_order_is_the_same_after_loading_a_snapshot_as_after_replaying_commands()
@@ -179,9 +176,8 @@ public sealed class ObjectSnapshotTests
     }
 
     [Fact]
-    public async Task A_state_that_cannot_be_serialized_is_reported_and_loses_no_data()
+    public void A_state_that_cannot_be_serialized_is_reported_and_loses_no_data() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.ExecuteAsync(new Divide(1, 0));
 
@@ -192,27 +188,27 @@ public sealed class ObjectSnapshotTests
         await bank.ExecuteAsync(new Divide(1, 2));
         await bank.SnapshotAsync();
         Assert.Null(bank.Warning);
-    }
+    });
 
     [Theory]
     [InlineData("s", "Keys of its snapshot were deleted")]
     [InlineData("e", "Some of its keys are missing")]
-    public async Task Deleted_object_keys_stop_a_new_replica_until_a_running_replica_writes_a_snapshot(string kind, string reason)
-    {
-        await using OneMember member = await OneMember.OpenAsync();
-        using ReplicatedObject<Bank> bank = Open(member.Store);
-        await bank.SnapshotAsync();
-        await bank.ExecuteAsync(new Note("one"));
-        await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/" + kind));
+    public void Deleted_object_keys_stop_a_new_replica_until_a_running_replica_writes_a_snapshot(string kind, string reason) =>
+        SimulatedMember.Run(async member =>
+        {
+            using ReplicatedObject<Bank> bank = Open(member.Store);
+            await bank.SnapshotAsync();
+            await bank.ExecuteAsync(new Note("one"));
+            await member.Store.DeleteAsync(KeyRange.Prefix("raftkv/objects/bank/" + kind));
 
-        using ReplicatedObject<Bank> late = Open(member.Store);
-        RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await late.QueryAsync(_ => 0));
-        await bank.SnapshotAsync();
-        await Until.True(() => late.Fault is null, "it goes on");
+            using ReplicatedObject<Bank> late = Open(member.Store);
+            RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await late.QueryAsync(_ => 0));
+            await bank.SnapshotAsync();
+            await member.UntilAsync(() => late.Fault is null, "it goes on");
 
-        Assert.Contains(reason, stopped.Message, StringComparison.Ordinal);
-        Assert.Equal(1, await late.QueryAsync(state => state.Notes.Count));
-    }
+            Assert.Contains(reason, stopped.Message, StringComparison.Ordinal);
+            Assert.Equal(1, await late.QueryAsync(state => state.Notes.Count));
+        });
 
     [Fact]
     public async Task A_restored_backup_has_the_object()

@@ -24,16 +24,15 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task Concurrent_commands_are_batched_and_keep_their_call_order()
+    public void Concurrent_commands_are_batched_and_keep_their_call_order() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
 
         long[] balances = await Task.WhenAll(Enumerable.Range(0, 5000).Select(_ => bank.ExecuteAsync(new Transfer("reserve", "a", 1)).AsTask()));
 
         Assert.Equal(Enumerable.Range(1, 5000).Select(number => (long)number), balances);
         Assert.InRange(member.Store.Status.Revision, 2, 2500);
-    }
+    });
 
     [Theory]
     [InlineData(1)]
@@ -88,7 +87,8 @@ public sealed class ReplicatedObjectTests
     [Fact]
     public async Task The_largest_command_and_a_larger_state_work_with_the_smallest_request_limit()
     {
-        KeyValueStoreOptions options = new() { Storage = new MemoryDirectory(), RequestBytesMax = 1024, KeyBytesMax = 128 };
+        KeyValueStoreOptions options =
+            new() { Storage = new MemoryDirectory(), RequestBytesMax = 1024, KeyBytesMax = 128, RequestTimeout = OneMember.RequestTime };
         await using KeyValueStore store = await KeyValueStore.OpenAsync(options);
         string name = new('n', 64);
         using ReplicatedObject<Bank> bank = store.OpenObject<Bank, BankJson>(name);
@@ -163,20 +163,19 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task Follow_yields_the_current_state_and_changes_and_throws_after_disposal()
+    public void Follow_yields_the_current_state_and_changes_and_throws_after_disposal() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store), other = Open(member.Store);
         await using IAsyncEnumerator<int> notes = bank.FollowAsync(state => state.Notes.Count).GetAsyncEnumerator();
         Assert.True(await notes.MoveNextAsync());
         Assert.Equal(0, notes.Current);
 
         await other.ExecuteAsync(new Note("one"));
-        await Until.True(async () => await notes.MoveNextAsync() && notes.Current == 1, "the change is told");
+        await member.UntilAsync(async () => await notes.MoveNextAsync() && notes.Current == 1, "the change is told");
         bank.Dispose();
 
         await Assert.ThrowsAsync<RaftKvException>(async () => await notes.MoveNextAsync());
-    }
+    });
 
     [Fact]
     public async Task Objects_with_a_common_name_prefix_are_independent_and_invalid_names_are_rejected()
@@ -190,9 +189,8 @@ public sealed class ReplicatedObjectTests
     }
 
     [Fact]
-    public async Task A_foreign_key_stops_the_object_and_deleting_all_its_keys_resets_it()
+    public void A_foreign_key_stops_the_object_and_deleting_all_its_keys_resets_it() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         using ReplicatedObject<Bank> bank = Open(member.Store);
         await bank.ExecuteAsync(new Note("one"));
 
@@ -202,7 +200,7 @@ public sealed class ReplicatedObjectTests
 
         RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await bank.QueryAsync(_ => 0));
         Assert.Contains("'raftkv/objects/bank/extra' was written by a newer RaftKv, or by something else", stopped.Message, StringComparison.Ordinal);
-    }
+    });
 
     [Fact]
     public async Task A_custom_serializer_works_and_the_stored_format_is_unchanged()

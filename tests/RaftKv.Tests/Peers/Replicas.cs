@@ -38,6 +38,9 @@ internal sealed class Replicas : IPeerSource, IAsyncDisposable
 
     public string[] Names => [.. _running.Keys.Order()];
 
+    /// <summary>The log lines of all replicas.</summary>
+    public IEnumerable<string> Lines => _logs.Values.SelectMany(static log => log.Lines);
+
     public string DirectoryOf(string name) => Path.Combine(_folder.Path, name);
 
     public IPEndPoint AddressOf(int place) => _ports.GetOrAdd(place, static _ => new ReservedPort()).Address;

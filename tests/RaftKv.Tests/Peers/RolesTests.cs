@@ -25,7 +25,8 @@ public sealed class RolesTests
             () => learner.Members.List() is { Count: 3 } members
                 && members.All(member => member.Kind == MemberKind.Voter && member.NodeId != stopped),
             "the three that run vote");
-        await replicas.SaysAsync(await replicas.LeaderAsync(), $"Member {stopped} hands its vote to member {learner.Status.NodeId}, because");
+        string reason = $"Member {stopped} hands its vote to member {learner.Status.NodeId}, because";
+        await Until.True(() => replicas.Lines.Any(line => line.Contains(reason, StringComparison.Ordinal)), "the leader of that time logs why");
     }
 
     [Fact]

@@ -29,9 +29,8 @@ public sealed class RecordTests
     }
 
     [Fact]
-    public async Task The_generation_increases_with_record_changes_but_not_with_key_changes()
+    public void The_generation_increases_with_record_changes_but_not_with_key_changes() => SimulatedMember.Run(async member =>
     {
-        await using OneMember member = await OneMember.OpenAsync();
         StoreRecords records = member.Store.Records;
         long before = records.Generation;
 
@@ -39,7 +38,7 @@ public sealed class RecordTests
         Assert.Equal(before, records.Generation);
         await records.ChangeAsync([Put("a", "1")], Cancel);
         Assert.True(records.Generation > before);
-    }
+    });
 
     [Fact]
     public async Task Records_survive_a_restart()

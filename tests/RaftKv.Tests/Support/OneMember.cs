@@ -19,10 +19,17 @@ internal sealed class OneMember : IAsyncDisposable
 
     public SimulatedDisk Disk { get; }
 
-    public static async Task<OneMember> OpenAsync(SimulatedDisk? disk = null, long storeBytesMax = 0, TimeSpan? requestTimeout = null)
+    public static async Task<OneMember> OpenAsync(
+        SimulatedDisk? disk = null, long storeBytesMax = 0, TimeSpan? requestTimeout = null, TimeProvider? leaseTime = null)
     {
         SimulatedDisk used = disk ?? new SimulatedDisk(new SplittableRandom(1));
-        KeyValueStoreOptions options = new() { Storage = used.Root, RequestTimeout = requestTimeout ?? RequestTime, StoreBytesMax = storeBytesMax };
+        KeyValueStoreOptions options = new()
+        {
+            Storage = used.Root,
+            RequestTimeout = requestTimeout ?? RequestTime,
+            StoreBytesMax = storeBytesMax,
+            LeaseTimeProvider = leaseTime,
+        };
         return new OneMember(await KeyValueStore.OpenAsync(options), used);
     }
 

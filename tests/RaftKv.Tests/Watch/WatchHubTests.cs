@@ -40,10 +40,9 @@ public sealed class WatchHubTests
     }
 
     [Fact]
-    public async Task Watches_that_resume_from_the_same_time_read_the_history_once()
+    public void Watches_that_resume_from_the_same_time_read_the_history_once() => SimulatedMember.Run(async member =>
     {
         const int Keys = 500;
-        await using OneMember member = await OneMember.OpenAsync();
         await member.PutAsync([.. Enumerable.Range(0, Keys).Select(i => $"k{i}")]);
         _ = FollowAsync(member.Store, "other", 1);
 
@@ -51,7 +50,7 @@ public sealed class WatchHubTests
 
         Assert.Equal(Enumerable.Range(2, Keys).Select(revision => (long)revision), last);
         Assert.InRange(member.Store.Watches.Reads, 1, 5);
-    }
+    });
 
     [Fact]
     public async Task A_watch_from_a_compacted_revision_is_rejected_even_if_its_events_are_cached()
