@@ -22,7 +22,7 @@ public sealed class DeploymentTests
     [InlineData(3, 30 * 24, 30 * 24)]
     public async Task A_key_and_a_lease_expire_on_time_however_often_the_members_restart(int members, int hours, int hoursBetweenRestarts)
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time, OneMember.RequestTime);
         (TimeSpan life, TimeSpan between) = (TimeSpan.FromHours(hours), TimeSpan.FromHours(hoursBetweenRestarts));
         await PutBothAsync(cluster.Members[0], life);
 
@@ -66,7 +66,7 @@ public sealed class DeploymentTests
     [InlineData(3, "read")]
     public async Task Downtime_counts_against_an_expiring_key_but_not_against_a_lease(int members, string first)
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time, OneMember.RequestTime);
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
         await PutBothAsync(leader, 5 * Second);
         _time.Advance(Second);

@@ -22,7 +22,7 @@ public sealed class ObjectOutcomeTests
     [Fact]
     public async Task A_replica_blocked_by_a_query_delays_only_its_own_rejected_command()
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync();
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, leaseTime: null, OneMember.RequestTime);
         ReplicatedObject<Journal>[] replicas = [.. cluster.Members.Select(Old.Open)];
         await Task.WhenAll(replicas.Select(replica => ReadAsync(replica).AsTask()));
         using ManualResetEventSlim free = new();

@@ -13,7 +13,7 @@ public sealed class ReplicatedObjectTests
     [Fact]
     public async Task Every_member_returns_typed_results_and_sees_the_commands_of_the_others()
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync();
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(3, leaseTime: null, OneMember.RequestTime);
         ReplicatedObject<Bank>[] banks = [.. cluster.Members.Select(Open)];
 
         for (int i = 1; i <= 6; i++)
