@@ -71,4 +71,7 @@ public sealed class RaftNodeStatus
 
     /// <summary>Whether the member is a witness, which votes but stores no data and rejects proposals and reads.</summary>
     public bool IsWitness => Raft.Configuration.IsWitness(NodeId);
+
+    /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
+    public bool WritesHaveOneCopy => Raft.WritesHaveOneCopy;
 }

@@ -258,13 +258,17 @@ public sealed class RaftCore
 
     /// <summary>
     /// Reports evidence that a peer's process is gone: its connection closed, and a new one was refused. If the peer is this member's leader, the
-    /// member campaigns and votes without waiting for the election timeout.
+    /// member campaigns and votes without waiting for the election timeout. On the leader, a witness may replace the peer at once.
     /// </summary>
     /// <remarks>
-    /// The evidence may be false and may be repeated: a leader stays as long as a quorum receives its heartbeats. The report has no effect with
+    /// The evidence may be false and may be repeated: a leader stays as long as a quorum receives its heartbeats. The report starts no election with
     /// <see cref="RaftOptions.LeaseReads"/>, or without <see cref="RaftOptions.PreVote"/> or <see cref="RaftOptions.CheckQuorum"/>.
     /// </remarks>
-    public void ReportGone(NodeId peer) => _runner.Report(peer, static (protocol, id) => protocol.EarlyElection.Report(id));
+    public void ReportGone(NodeId peer) => _runner.Report(peer, static (protocol, id) =>
+    {
+        (protocol.Role as LeaderRole)?.Replicator.Find(id)?.Availability.Lost();
+        protocol.EarlyElection.Report(id);
+    });
 
     /// <summary>
     /// Ends the leader lease, so that reads are confirmed by a quorum until the lease is renewed. While a peer runs without

@@ -26,6 +26,7 @@ internal static class StatusReport
             Formats = protocol.Options.Formats,
             Peers = leader is null ? [] : PeersOf(leader, protocol),
             UncommittedBytes = leader is null ? 0 : protocol.Log.UncommittedBytes,
+            WritesHaveOneCopy = leader is { Replicator.Witnesses.WritesHaveOneCopy: true },
             RefusedMessages = refused,
             IsQuiesced = protocol.Quiescence.IsQuiesced,
             Fault = fault,

@@ -54,6 +54,9 @@ public sealed class KeyValueStoreStatus
     /// <inheritdoc cref="Node.RaftNodeStatus.NotReadyReason"/>
     public string? NotReadyReason { get; init; }
 
+    /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
+    public bool WritesHaveOneCopy { get; init; }
+
     /// <inheritdoc cref="Node.RaftNodeStatus.Health"/>
     public Node.ClusterHealth? Health { get; init; }
 

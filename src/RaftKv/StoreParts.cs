@@ -159,6 +159,7 @@ internal sealed class StoreParts
                 WriteRefusal = _admission.RefusalReason,
                 IsRebuilding = status.IsRebuilding,
                 NotReadyReason = status.NotReadyReason,
+                WritesHaveOneCopy = status.WritesHaveOneCopy,
                 Health = status.Health,
                 Conflict = Node.Member?.Conflict,
                 Fault = status.StopReason,

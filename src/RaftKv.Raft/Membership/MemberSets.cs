@@ -72,6 +72,20 @@ internal sealed class MemberSets
 
     public void Record(NodeId node, long incarnation) => _incarnations[node] = incarnation;
 
+    /// <summary>
+    /// Records a member's new disk, and takes its vote until it has caught up. Each set of voters loses at most this member, so the old and new
+    /// quorums overlap in a joint configuration too (thesis 4.1). An outgoing voter is demoted or removed early.
+    /// </summary>
+    public void Readmit(NodeId node, long incarnation)
+    {
+        _outgoing.Remove(node);
+        if (_voters.Remove(node))
+            Apply(new MemberChange(MemberChangeKind.Join, node));
+        else if (_learnersNext.Contains(node))
+            MakeLearner(node);
+        Record(node, incarnation);
+    }
+
     public void Raise(LogFormat format) => _format = format;
 
     public void Identify(long identity, bool hasChanged) => (_identity, _hasChanged) = (identity, hasChanged);

@@ -61,6 +61,8 @@ internal sealed class PeerProgress(NodeId id, LogIndex next, RaftOptions options
     /// <summary>How long the peer takes to acknowledge entries.</summary>
     public WriteLatency Latency => _latency;
 
+    public PeerAvailability Availability { get; } = new();
+
     public bool CanSend => State switch
     {
         PeerState.Probe => !ProbeSent,

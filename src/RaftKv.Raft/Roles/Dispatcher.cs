@@ -46,7 +46,9 @@ internal sealed class Dispatcher(Protocol protocol)
     {
         if (Disturbs(message))
             protocol.Quiescence.Disturb();
-        if (CountsForSender(message.Kind) && !protocol.Configuration.Admits(message.From, message.Incarnation))
+        if (message.From == protocol.LostLeader)
+            protocol.LostLeader = NodeId.None;
+        if (CountsForSender(message.Kind) && !protocol.Configuration.Admits(message.From, message.Incarnation) && !IsFromNewerLog(message))
         {
             protocol.Role.FoundAmnesia(message.From, message.Incarnation);
             return ReceiveStatus.Amnesiac;
@@ -87,6 +89,15 @@ internal sealed class Dispatcher(Protocol protocol)
     private static bool CountsForSender(MessageKind kind) => kind
         is MessageKind.PreVoteRequest or MessageKind.VoteRequest or MessageKind.PreVoteResponse or MessageKind.VoteResponse
         or MessageKind.AppendResponse or MessageKind.AppendRejection or MessageKind.HeartbeatResponse or MessageKind.SnapshotReport;
+
+    // Whether a candidate's log is ahead of this member's. That log has the record of the candidate's former disk too, and the candidate campaigns
+    // only if a later entry readmits it (Protocol.IsUnadmitted). It may be the only member that can win. Trace: readmitted_candidate.
+    private bool IsFromNewerLog(Message message) => message switch
+    {
+        PreVoteRequest request => request.Last > protocol.Log.Last,
+        VoteRequest request => request.Last > protocol.Log.Last,
+        _ => false,
+    };
 
     private ReceiveStatus Receive(PreVoteResponse response)
     {

@@ -38,6 +38,7 @@ internal sealed class EarlyElection(Protocol protocol)
         if (!IsAllowed || protocol.Role.Kind != Role.Follower || protocol.Leader == NodeId.None || peer != protocol.Leader)
             return;
         protocol.Quiescence.Disturb();
+        protocol.LostLeader = peer;
         (_gone, _campaignAt, _best) = (peer, protocol.Now + protocol.Options.ElectionDelayTicks, null);
         protocol.Become(IsDue && protocol.MayLead ? Role.PreCandidate : Role.Follower, protocol.Term, NodeId.None);
     }

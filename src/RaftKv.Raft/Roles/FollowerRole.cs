@@ -41,6 +41,8 @@ internal sealed class FollowerRole(Protocol protocol) : RoleState(protocol)
         _ticksSinceContact++;
         if (_ticksSinceContact < Protocol.ElectionTimeout && !Protocol.EarlyElection.IsDue)
             return;
+        if (Protocol.Leader != NodeId.None)
+            Protocol.LostLeader = Protocol.Leader;
 
         // A learner cannot campaign, but must stop reporting an unreachable leader as the current leader.
         if (Protocol.MayLead)

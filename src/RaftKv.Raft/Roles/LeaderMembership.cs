@@ -116,8 +116,11 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
             return;
         if (configuration.IsJoint)
         {
+            // A joint configuration that waits for the caller may last indefinitely, so disks are tracked meanwhile. Trace: joint_readmission.
             if (configuration.AutoLeave && IsSettled)
                 Leave();
+            else if (IsSettled && !TryReadmit())
+                TryRecord();
             return;
         }
         if (!IsSettled || TryReadmit() || TryRecord() || TryRaise() || TryIdentify())
@@ -144,12 +147,7 @@ internal sealed class LeaderMembership(Protocol protocol, Replicator replicator)
             if (protocol.Configuration.Admits(node, incarnation))
                 continue;
             MemberSets sets = new(protocol.Configuration);
-            if (protocol.Configuration.IsVoter(node))
-            {
-                sets.Apply(new MemberChange(MemberChangeKind.Remove, node));
-                sets.Apply(new MemberChange(MemberChangeKind.Join, node));
-            }
-            sets.Record(node, incarnation);
+            sets.Readmit(node, incarnation);
             if (!sets.HasDataVoter)
                 continue;
             replicator.Forget(node);

@@ -35,10 +35,15 @@ internal sealed class LeaderRole : RoleState
 
     public Replicator Replicator => _replicator;
 
+    public bool MayServeByLease => _reads.MayServeByLease;
+
     public void EndLease() => _reads.EndLease();
 
     public override void Enter()
     {
+        // Without this, a failover that needs a witness would wait for the former leader a second time.
+        _replicator.Find(Protocol.LostLeader)?.Availability.Lost();
+
         // A new leader learns which earlier entries are committed only by committing an entry of its own term (Raft 5.4.2, 8). If the initial
         // configuration is not in the log and this build supports several formats, that entry carries the configuration. Every member then knows the
         // format before it reads a command.
@@ -73,8 +78,7 @@ internal sealed class LeaderRole : RoleState
 
     public override void Tick()
     {
-        foreach (PeerProgress peer in _replicator.Peers)
-            peer.Tick();
+        _replicator.Tick();
         // Hand over only if a new leader can commit without this disk, and much faster. Traces: disk_stuck, all_disks_slow.
         int fastTicks = Protocol.Disk.WaitingTicks / FasterFactor;
         if (Protocol.IsDiskStuck && _replicator.HasQuorumWithin(fastTicks) && _transfer.Best(fastTicks) is { } successor)
@@ -177,6 +181,7 @@ internal sealed class LeaderRole : RoleState
         if (peer is null)
             return ReceiveStatus.UnknownSender;
         (peer.SilentSince, peer.HasAnswered) = (Protocol.Now, true);
+        peer.Availability.Responded();
         if (peer.Incarnation != message.Incarnation)
         {
             peer.Incarnation = message.Incarnation;

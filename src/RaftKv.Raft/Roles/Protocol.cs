@@ -79,6 +79,9 @@ internal sealed class Protocol
 
     public NodeId Leader { get; private set; }
 
+    /// <summary>The last leader that timed out or whose process was gone, unless it has sent a message since.</summary>
+    public NodeId LostLeader { get; set; }
+
     public LogIndex Commit { get; private set; }
 
     /// <summary>

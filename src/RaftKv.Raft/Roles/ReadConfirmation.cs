@@ -74,7 +74,7 @@ internal sealed class ReadConfirmation(Protocol protocol, Replicator replicator,
 
     public void EndLease() => _lease.End();
 
-    private bool MayServeByLease =>
+    public bool MayServeByLease =>
         protocol.Options is { LeaseReads: true, CheckQuorum: true }
         && protocol.HasCommittedInTerm
         && !transfer.MayBeUnseated

@@ -22,6 +22,8 @@ internal sealed class Replicator
 
     public ReadOnlySpan<PeerProgress> Peers => _peers;
 
+    public WitnessPolicy Witnesses => new(_protocol, this);
+
     public PeerProgress? Find(NodeId id)
     {
         foreach (PeerProgress peer in _peers)
@@ -109,6 +111,20 @@ internal sealed class Replicator
     /// <summary>Whether a peer is responsive, and acknowledges entries within the given number of ticks.</summary>
     public static bool IsWithin(PeerProgress peer, int ticks) => peer.IsHeard && peer.Latency.Ticks <= ticks;
 
+    public void Tick()
+    {
+        // A peer whose disk is no slower than the leader's does not count as down.
+        int timeoutTicks = _protocol.Options.ElectionTicks;
+        int roundTicksMax = timeoutTicks + _protocol.FlushAllowance(_protocol.Disk.WholeTicks);
+        foreach (PeerProgress peer in _peers)
+        {
+            peer.Tick();
+            if (_protocol.Now - peer.SilentSince >= timeoutTicks)
+                peer.Availability.Lost();
+            peer.Availability.Tick(peer.Match, _protocol.Log.Durable, roundTicksMax);
+        }
+    }
+
     public void Heartbeat(long round)
     {
         foreach (PeerProgress peer in _peers)
@@ -118,7 +134,8 @@ internal sealed class Replicator
     /// <summary>Whether every peer has responded since the last quorum check and has the whole log.</summary>
     public bool AreAllPeersCaughtUp =>
         Array.TrueForAll(_peers, peer =>
-            peer is { State: PeerState.Replicate, Active: true } && peer.Match == _protocol.Log.LastIndex && peer.Inflight.Count == 0);
+            peer is { State: PeerState.Replicate, Active: true } && peer.Match == _protocol.Log.LastIndex && peer.Inflight.Count == 0
+        && !peer.Availability.IsDown);
 
     /// <summary>Tells every peer to quiesce, and includes the commit index.</summary>
     public void BroadcastQuiesce()
@@ -201,7 +218,8 @@ internal sealed class Replicator
 
     private bool TrySendNext(PeerProgress peer)
     {
-        if (peer.Next > _protocol.Log.LastIndex)
+        LogIndex last = LastFor(peer);
+        if (peer.Next > last && peer.Next > _protocol.Log.Base.Index)
         {
             if (peer.State == PeerState.Probe)
                 SendAppend(peer, default);
@@ -213,32 +231,17 @@ internal sealed class Replicator
             OfferSnapshot(peer);
             return false;
         }
-        if (peer.Next > LastFor(peer))
-            return false;
         if (!_protocol.Log.InWindow(peer.Next))
         {
             Fetch(peer);
             return false;
         }
-        SendAppend(peer, _protocol.Log.Slice(peer.Next, LastFor(peer), _protocol.Options.MessageBytesMax));
+        SendAppend(peer, _protocol.Log.Slice(peer.Next, last, _protocol.Options.MessageBytesMax));
         return true;
     }
 
-    // Returns the last index that may be sent to a peer. A witness gets only entries that are durable on a data voter, which includes the leader
-    // while it is a voter. A witness that is ahead of all data voters would refuse to vote for any of them (Raft 5.4.1).
-    private LogIndex LastFor(PeerProgress peer)
-    {
-        if (!peer.IsWitness)
-            return _protocol.Log.LastIndex;
-        Configuration configuration = _protocol.Configuration;
-        LogIndex held = configuration.IsVoter(_protocol.Self) ? _protocol.Log.Durable : LogIndex.Zero;
-        foreach (PeerProgress other in _peers)
-        {
-            if (configuration.IsVoter(other.Id) && !configuration.IsWitness(other.Id))
-                held = LogIndex.Max(held, other.Match);
-        }
-        return held;
-    }
+    // Returns the last index that may be sent to a peer.
+    private LogIndex LastFor(PeerProgress peer) => peer.IsWitness ? Witnesses.Limit : _protocol.Log.LastIndex;
 
     // Repeats the snapshot offer with each heartbeat. If the peer sends no report for too long, probing restarts, so that the peer is never stuck.
     private void RepeatSnapshotOffer(PeerProgress peer)

@@ -50,6 +50,12 @@ public sealed class RaftStatus
     /// <summary>Entry bytes in a leader's log that are not committed.</summary>
     public required long UncommittedBytes { get; init; }
 
+    /// <summary>
+    /// On the leader of a group with a witness, whether only one voter stores the newest writes, because the other data voters are down or still
+    /// catching up. If that voter fails, the group is unavailable until it returns. Always false on other members.
+    /// </summary>
+    public bool WritesHaveOneCopy { get; init; }
+
     /// <summary>Messages refused since the start.</summary>
     public required long RefusedMessages { get; init; }
 

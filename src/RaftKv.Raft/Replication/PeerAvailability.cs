@@ -1,0 +1,32 @@
+namespace RaftKv.Raft.Replication;
+
+/// <summary>Decides whether a peer counts as down, so that a witness may replace it in the quorum.</summary>
+/// <remarks>
+/// Lag is measured in rounds, as in thesis 4.2.1. A round ends when the peer has what the leader had on disk at the round's start. Comparing the two
+/// logs directly would not work, because a returning peer is always slightly behind while writes continue without it.
+/// </remarks>
+internal sealed class PeerAvailability
+{
+    private LogIndex _roundTarget;
+    private long _roundTicks;
+    private bool _isLost;
+
+    public bool IsDown { get; private set; }
+
+    /// <summary>Records that the peer has timed out or its process is gone. It counts as down until it responds and completes a round.</summary>
+    public void Lost() => (IsDown, _isLost) = (true, true);
+
+    public void Responded() => _isLost = false;
+
+    /// <param name="match">The last entry that is durable on the peer.</param>
+    /// <param name="durable">The last entry that is durable on the leader.</param>
+    /// <param name="roundTicksMax">The duration of a round at which the peer counts as down.</param>
+    public void Tick(LogIndex match, LogIndex durable, int roundTicksMax)
+    {
+        bool isLate = ++_roundTicks >= roundTicksMax;
+        if (match >= _roundTarget)
+            (IsDown, _roundTarget, _roundTicks) = (isLate || _isLost, durable, 0);
+        else
+            IsDown |= isLate;
+    }
+}

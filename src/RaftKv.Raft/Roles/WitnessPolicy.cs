@@ -1,0 +1,73 @@
+using RaftKv.Raft.Membership;
+using RaftKv.Raft.Replication;
+
+namespace RaftKv.Raft.Roles;
+
+/// <summary>
+/// Decides which entries a leader may send to witnesses. A witness votes for no candidate that is behind it (Raft 5.4.1), and cannot supply the
+/// missing entries. It therefore gets an entry only when a copy would survive the failures that the group tolerates. Data voters that count as down
+/// are not awaited. Traces: witness_waits_for_data, witness_waits_for_follower.
+/// </summary>
+internal readonly struct WitnessPolicy(Protocol protocol, Replicator replicator)
+{
+    /// <summary>The last entry that a witness may receive.</summary>
+    public LogIndex Limit
+    {
+        get
+        {
+            Configuration configuration = protocol.Configuration;
+            LogIndex onAny = LogIndex.Max(HeldBy(1, configuration.Voters), HeldBy(1, configuration.VotersOutgoing));
+            LogIndex onEnough = LogIndex.Min(LimitOf(configuration.Voters), LimitOf(configuration.VotersOutgoing));
+            return LogIndex.Min(onAny, LogIndex.Max(onEnough, protocol.Commit));
+        }
+    }
+
+    /// <inheritdoc cref="RaftStatus.WritesHaveOneCopy"/>
+    public bool WritesHaveOneCopy
+    {
+        get
+        {
+            if (protocol.Configuration.Witnesses.IsEmpty)
+                return false;
+
+            // A new leader does not know yet what its peers have.
+            LogIndex needed = protocol.HasCommittedInTerm ? protocol.Commit : LogIndex.Zero;
+            int copies = IsDataVoter(protocol.Self) ? 1 : 0;
+            foreach (PeerProgress peer in replicator.Peers)
+                copies += IsDataVoter(peer.Id) && !peer.Availability.IsDown && peer.Match >= needed ? 1 : 0;
+            return copies < 2;
+        }
+    }
+
+    private LogIndex LimitOf(ReadOnlySpan<NodeId> voters)
+    {
+        // The leader never counts as down. If its disk stalls, it transfers leadership instead.
+        int available = 0;
+        foreach (NodeId voter in voters)
+            available += IsDataVoter(voter) && replicator.Find(voter) is not { Availability.IsDown: true } ? 1 : 0;
+        int failuresTolerated = (voters.Length - 1) / 2;
+        return available == 0 ? protocol.Log.LastIndex : HeldBy(Math.Min(available, failuresTolerated + 1), voters);
+    }
+
+    // Returns the last entry that is durable on the given number of data voters.
+    private LogIndex HeldBy(int copies, ReadOnlySpan<NodeId> voters)
+    {
+        LogIndex last = LogIndex.Zero;
+        foreach (NodeId voter in voters)
+        {
+            LogIndex index = DataOf(voter);
+            int holders = 0;
+            foreach (NodeId other in voters)
+                holders += DataOf(other) >= index ? 1 : 0;
+            if (holders >= copies)
+                last = LogIndex.Max(last, index);
+        }
+
+        return last;
+    }
+
+    private LogIndex DataOf(NodeId voter) =>
+        voter == protocol.Self ? protocol.Log.Durable : replicator.Find(voter) is { IsWitness: false } peer ? peer.Match : LogIndex.Zero;
+
+    private bool IsDataVoter(NodeId node) => protocol.Configuration.IsVoter(node) && !protocol.Configuration.IsWitness(node);
+}
