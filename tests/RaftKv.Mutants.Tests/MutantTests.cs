@@ -23,7 +23,8 @@ public sealed class MutantTests
     private static readonly Simulation Store = new(() => new KeyValueWorkload());
     private static readonly Simulation Upgrades = new(() => new UpgradeWorkload());
 
-    public static TheoryData<string> Names => [.. Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',') ?? [.. All.Keys]];
+    public static TheoryData<string> Names =>
+        [.. Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',') ?? All.Keys.Where(name => !SearchMutantTests.Owns(name))];
 
     [Theory]
     [MemberData(nameof(Names))]

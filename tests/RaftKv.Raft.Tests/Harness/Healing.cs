@@ -32,9 +32,21 @@ internal sealed class Healing(RaftTraceWorld world)
             if (goal != default && HasReached(leader.Core.Protocol.Configuration, goal))
                 return;
         }
+        if (!HasQuorum())
+            return;
+
         IEnumerable<string> states = world.Members.Select(member => member.Core.Status)
             .Select(status => $"\n{TracePrinter.Status(status)} {status.Configuration}");
         throw new ClaimViolatedException($"progress after healing within {TicksMax} ticks", string.Concat(states));
+    }
+
+    // With disk identities, a change can leave the group without a quorum. It may need a disk whose loss was not detected yet. It may also need the
+    // vote of a new voter that has received nothing, and so cannot tell that it has not lost a disk.
+    private bool HasQuorum()
+    {
+        TestMember newest = world.Members.MaxBy(member => member.Core.Protocol.Log.Last)!;
+        return world.IncarnationOf(newest.Id) == 0
+            || world.HasIntactQuorum(newest.Core.Protocol.Configuration, voter => voter.HasConfiguration || world.Leader() is not null);
     }
 
     private LogPosition Propose(TestMember leader)

@@ -18,6 +18,8 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
 
     public RaftCore Core { get; private set; } = new(options(0), disk.Restore(), new SplittableRandom(seed).Fork($"node {id}"));
 
+    public MemberHistory History { get; } = new();
+
     public bool IsUp { get; private set; } = true;
 
     public Action<Message> Sent { get; set; } = _ => { };
@@ -29,6 +31,8 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
     public Action<TestMember, PersistBatch> Written { get; set; } = (_, _) => { };
 
     public bool HasSnapshotOrder => _order is not null;
+
+    public bool HasConfiguration => !Core.Protocol.Configuration.Voters.IsEmpty;
 
     public bool HasPending => _writes.Count + _applies.Count + _logReads.Count > 0;
 
@@ -120,16 +124,30 @@ internal sealed class TestMember(NodeId id, TestDisk disk, Func<long, RaftOption
             Core.SnapshotFailed();
             return;
         }
+        Install(source.Disk.PositionAt(applied), source.Core.ConfigurationAt(applied));
+    }
+
+    /// <summary>Installs the oldest snapshot that satisfies the order, whatever has happened to its source since.</summary>
+    public void InstallOffered()
+    {
+        if (_order is not { } order)
+            return;
+        _order = null;
+        Install(order.AtLeast, order.Configuration);
+    }
+
+    private void Install(LogPosition position, Configuration configuration)
+    {
         while (PersistOne())
         {
         }
-        LogPosition position = source.Disk.PositionAt(applied);
+
         if (!Core.ShouldInstallSnapshot(position))
         {
             Core.SnapshotFailed();
             return;
         }
-        Configuration configuration = source.Core.ConfigurationAt(applied);
+
         Disk.Install(position, configuration);
         _applies.Clear();
         _logReads.Clear();

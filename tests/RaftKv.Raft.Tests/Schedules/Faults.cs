@@ -73,24 +73,25 @@ internal sealed class Faults(RandomGroup group)
             group.Run("mend");
     }
 
-    /// <summary>Whether a member's disk may be wiped, which requires every member to know its recorded disk identity.</summary>
+    /// <summary>
+    /// Whether a member's disk may be wiped. Every configuration that is or may again be in effect must record the disk's identity, or the loss could
+    /// not be detected. Each must also keep a quorum without the member.
+    /// </summary>
     public static bool CanLoseDisk(RaftTraceWorld world, TestMember member)
     {
-        Configuration known = member.Core.Status.Configuration;
-        if (world.IncarnationOf(member.Id) == 0)
-            return false;
-        if (!known.IsMember(member.Id) || known.IsWitness(member.Id) || known.Voters.Length < 3 || known.IsJoint)
-            return false;
-        foreach (NodeId id in known.Members())
-        {
-            RaftCore core = world[id].Core;
-            bool isSure = core.Commit >= core.Protocol.Configurations.Index;
-            if (!isSure || core.Protocol.Configuration.IncarnationOf(member.Id) != world.IncarnationOf(member.Id))
-                return false;
-            if (known.IncarnationOf(id) != world.IncarnationOf(id))
-                return false;
-        }
-        return true;
+        long incarnation = world.IncarnationOf(member.Id);
+        Configuration[] affected = [.. world.Members.SelectMany(PossibleConfigurations).Where(known => known.IsMember(member.Id))];
+        return incarnation != 0 && affected.Length > 0 && Array.TrueForAll(affected, known =>
+            known.IncarnationOf(member.Id) == incarnation && known.Witnesses.IsEmpty
+            && world.HasIntactQuorum(known, other => other != member && other.HasConfiguration));
+    }
+
+    // A crash or a truncation can restore any configuration since the last entry that is both committed and durable.
+    private static IEnumerable<Configuration> PossibleConfigurations(TestMember member)
+    {
+        RaftStatus status = member.Core.Status;
+        for (LogIndex index = LogIndex.Min(status.Commit, status.Durable); index <= status.Last.Index; index = index.Next)
+            yield return member.Core.ConfigurationAt(index);
     }
 
     private void TryWipe(TestMember member)
@@ -98,7 +99,11 @@ internal sealed class Faults(RandomGroup group)
         if (!CanLoseDisk(group.World, member))
             return;
         group.Run($"crash {member.Id}");
-        group.Run($"wipe {member.Id}");
+
+        // Once the members have changed, an empty disk must not start from the initial configuration.
+        group.Run(group.Options.Changes ? $"wipe {member.Id} waits" : $"wipe {member.Id}");
+        if (group.Options.Changes && group.Random.Chance(0.5))
+            group.Run($"restart {member.Id}");
         WipeCount++;
     }
 }

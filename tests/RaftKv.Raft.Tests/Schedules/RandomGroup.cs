@@ -19,6 +19,13 @@ internal sealed class RandomGroup
         Run(Options.ToCommand(seed));
         for (int spare = 1; Options.Changes && spare <= SpareMembers; spare++)
             Run($"add {Options.Members + spare}");
+        if (Options is not { Wipes: true, Changes: true })
+            return;
+
+        // No disk may be lost before every initial member knows the disk identities, and a member that is removed first would never learn them.
+        Run("heal");
+        foreach (TestMember member in World.Members.Where(_ => Options.SlowDisks))
+            Run($"slow {member.Id}");
     }
 
     public SplittableRandom Random { get; }

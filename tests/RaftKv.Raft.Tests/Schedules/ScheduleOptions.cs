@@ -90,9 +90,9 @@ internal sealed class ScheduleOptions
     public static ScheduleOptions Draw(SplittableRandom random)
     {
         ScheduleBias bias = (ScheduleBias)random.Fork("temper").Next(4);
-        // Disk wipes exclude membership changes and witnesses. A change made before the loss is detected may need the wiped member, and with a
-        // witness, the wiped disk may have had the only copy of an entry.
-        bool wipes = random.Chance(0.4) && bias != ScheduleBias.Splitting;
+        // Disk wipes exclude witnesses, because the wiped disk may have had the only copy of an entry.
+        bool wipesDuringChanges = random.Fork("wipes during changes").Chance(0.15);
+        bool wipes = (random.Chance(0.4) && bias != ScheduleBias.Splitting) || wipesDuringChanges;
         return new ScheduleOptions
         {
             ScheduleBias = bias,
@@ -108,7 +108,7 @@ internal sealed class ScheduleOptions
             Reorder = random.Chance(0.5),
             Crashes = random.Chance(0.7),
             Partitions = random.Chance(0.6),
-            Changes = (random.Chance(0.8) || bias == ScheduleBias.Splitting) && !wipes,
+            Changes = ((random.Chance(0.8) || bias == ScheduleBias.Splitting) && !wipes) || wipesDuringChanges,
             Compactions = random.Chance(0.5),
             LeaseReads = random.Chance(bias == ScheduleBias.Lagging ? 0.6 : 0.3),
             Wipes = wipes,

@@ -19,7 +19,7 @@ internal static class ShrunkTrace
         List<TraceStep> steps = [];
         foreach (string command in commands)
         {
-            string[] comments = steps.Count > 0 ? [] : [$"# {origin}, shrunk. The last command broke: {claim}."];
+            string[] comments = steps.Count > 0 ? [] : [$"# {origin}. The last command broke: {claim}."];
             string output = "";
             try
             {
@@ -55,11 +55,16 @@ internal static class ShrunkTrace
     private static string Write(ulong seed, IReadOnlyList<string> commands)
     {
         IReadOnlyList<string> few = Shrink(commands);
-        string claim = Failure.Of(few)!.Claim;
+        return Save($"seed_{seed}", Text($"Seed {seed} of the random schedules, shrunk", Failure.Of(few)!.Claim, few));
+    }
+
+    /// <summary>Writes the text of a trace beside the test assembly. Returns the file's path.</summary>
+    public static string Save(string name, string text)
+    {
         string folder = Path.Combine(AppContext.BaseDirectory, "shrunk");
         Directory.CreateDirectory(folder);
-        string path = Path.Combine(folder, $"seed_{seed}.txt");
-        File.WriteAllText(path, Text($"Seed {seed} of the random schedules", claim, few));
+        string path = Path.Combine(folder, name + ".txt");
+        File.WriteAllText(path, text);
         return path;
     }
 }

@@ -85,6 +85,13 @@ internal sealed class RaftTraceWorld(TraceOutput output)
     /// <summary>Returns a member's current disk identity, or 0 if disk identities are disabled.</summary>
     public long IncarnationOf(NodeId id) => _settings.Incarnations ? 100 * id.Value + _wipes.GetValueOrDefault(id) : 0;
 
+    /// <summary>Whether the voters that still have their recorded disks, and meet a condition, form a quorum.</summary>
+    public bool HasIntactQuorum(Configuration configuration, Func<TestMember, bool> counts)
+    {
+        Ballot[] intact = [.. _members.Select(each => new Ballot(each.Id, configuration.Admits(each.Id, IncarnationOf(each.Id)) && counts(each)))];
+        return JointQuorum.VoteResult(configuration, intact) == VoteResult.Won;
+    }
+
     /// <summary>Lets every member process its pending work, except writes to slow disks, and checks every invariant.</summary>
     public void Work()
     {
@@ -96,6 +103,7 @@ internal sealed class RaftTraceWorld(TraceOutput output)
             while (member.HasPending && Advance(member))
                 member.Drain();
             Claims.Observe(member);
+            member.History.Observe(member.Core);
         }
         Claims.NextStep();
         if (++_steps % StepsPerSweep == 0)
@@ -123,6 +131,16 @@ internal sealed class RaftTraceWorld(TraceOutput output)
         to.Core.Receive(message);
         Work();
         Received = null;
+    }
+
+    /// <summary>Delivers a heartbeat to a member whose core is paused for a snapshot installation. The heartbeat stays in flight.</summary>
+    public void DeliverWhileInstalling(Heartbeat heartbeat)
+    {
+        if (Find(heartbeat.To) is not { IsUp: true, HasSnapshotOrder: true } to || to.Core.RespondWhileInstalling(heartbeat) is not { } response)
+            return;
+        Claims.Received(to, heartbeat);
+        Sent(to, response);
+        Work();
     }
 
     /// <summary>Delivers an impossible message, and checks that it is rejected and counted without any other change.</summary>

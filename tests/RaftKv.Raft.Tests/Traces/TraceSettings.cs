@@ -42,6 +42,7 @@ internal sealed class TraceSettings(TraceArguments arguments)
         Formats = new LogFormatRange(LogFormat.First, Upgrades ? NewestOf(run) : new LogFormat(Library, 1)),
         GroupIdentity = arguments.Is("identities", false) ? 1000 * id.Value + run : 0,
         RaisesFormat = arguments.Is("raises", true),
+        HeartbeatTicks = arguments.Number("heartbeat", 1),
         PreVote = arguments.Is("prevote", true),
         CheckQuorum = arguments.Is("checkquorum", true),
         LeaseReads = LeaseReads,
