@@ -57,6 +57,7 @@ public sealed class StoredLogTests
         Assert.Equal((6, WriteAheadLog.UnknownTag, 7), (log.LastIndex(0), log.Tag(0, 2), log.Tag(0, 4)));
         Assert.Throws<StorageCorruptException>(() => log.Read(0, 1, 4, long.MaxValue, []));
         Assert.Equal(1, log.Read(0, 4, 4, long.MaxValue, []));
+        Assert.Contains("entries 2 to 3 of group 0", log.Recovery.Damage[0].What, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -69,6 +70,7 @@ public sealed class StoredLogTests
         using WriteAheadLog log = WriteAheadLog.OpenExisting(store)!;
 
         Assert.Equal([0], log.Recovery.DoubtfulGroups);
+        Assert.Equal(new WalLoss(0, 1, 0, State: true), Assert.Single(Assert.Single(log.Recovery.Damage).Lost));
         Assert.Equal(6, store.Entries);
         log.Append(WalWorld.With(batch => batch.SetState(0, [4])));
         Assert.Equal(0, store.Entries);
@@ -83,6 +85,47 @@ public sealed class StoredLogTests
             "38BD5DA8070000000000000002BB 6A064D3E01000000000000000600000000000000AA 275926A00109000000000000000000000000000000",
             string.Join(' ', new[] { store.Read(0, 1, 1).Single(), store.ReadHardState(0)!, store.ReadHardState(long.MaxValue - 1)! }
                 .Select(Convert.ToHexString)));
+    }
+
+    [Fact]
+    public void A_copy_has_the_same_content_and_reads_stop_at_the_byte_limit()
+    {
+        using JournalStore store = Filled(), target = new(WalWorld.Disk().Root);
+        using WriteAheadLog log = WriteAheadLog.OpenExisting(store)!;
+        log.CopyTo(target);
+
+        using WriteAheadLog copy = WriteAheadLog.OpenExisting(target)!;
+
+        Assert.Equal(Describe(log), Describe(copy));
+        Assert.Equal((1, 3), (copy.Read(0, 1, 6, 0, []), copy.Read(0, 1, 6, 3, [])));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_disposed_log_rejects_every_call_that_needs_its_storage(bool isBuiltIn)
+    {
+        using JournalStore store = Filled();
+        WriteAheadLog log = isBuiltIn ? WalWorld.Open(WalWorld.Disk()) : WriteAheadLog.OpenExisting(store)!;
+        log.Dispose();
+
+        Action[] calls = [() => WalWorld.Fill(log, 1), () => log.Release(0, 1), log.LookForRoom, log.BeginErasure, () => log.TryFinishErasure()];
+        Assert.All(isBuiltIn ? calls : [.. calls, () => log.Read(0, 1, 1, 1, [])], call => Assert.Throws<ObjectDisposedException>(call));
+    }
+
+    [Theory]
+    [InlineData(0, 16)]
+    [InlineData(1, 32)]
+    public void A_torn_flush_mark_leaves_the_previous_flushed_count(int block, long expected)
+    {
+        SimulatedDisk disk = WalWorld.Disk();
+        using (FlushMark written = new(disk.Root, identity: 9))
+            Array.ForEach([1L, 16, 32], written.Record);
+        disk.Corrupt(FlushMark.FileName, block * 4096);
+
+        using FlushMark mark = new(disk.Root, identity: 9), foreign = new(disk.Root, identity: 8);
+
+        Assert.Equal((expected, 0), (mark.Flushes, foreign.Flushes));
     }
 
     private static JournalStore Filled()

@@ -54,6 +54,20 @@ public sealed class WalDamageTests
     }
 
     [Fact]
+    public void Destroyed_entries_are_reported_even_if_the_start_of_the_oldest_segment_is_damaged_too()
+    {
+        (SimulatedDisk disk, string file) = WriteTen();
+        long start = WalInspector.Records(disk.Root, file)[0].Offset;
+        Wipe(disk, file, Find(disk, file, index: 4).Offset, Find(disk, file, index: 6).Offset);
+        Wipe(disk, file, start, start + 8);
+
+        using WriteAheadLog log = WriteAheadLog.Open(disk.Root, Keep);
+
+        Assert.Equal(new WalLoss(1, 4, 5, false), Assert.Single(log.Recovery.Damage.SelectMany(damage => damage.Lost)));
+        Assert.Equal(5, log.Read(1, 6, 10, 1000, []));
+    }
+
+    [Fact]
     public void An_unreadable_sector_is_damage_and_its_neighbors_are_still_read()
     {
         (SimulatedDisk disk, string file) = WriteTen(bytes: 3000);

@@ -32,6 +32,13 @@ internal static class WalWorld
         return batch;
     }
 
+    /// <summary>Appends entries of 1,000 bytes to group 1, one in each batch. About 57 fill a segment.</summary>
+    public static void Fill(WriteAheadLog log, int entries, long tag = 7)
+    {
+        for (int i = 0; i < entries; i++)
+            log.Append(With(batch => batch.AddEntry(1, log.LastIndex(1) + 1, tag, 0, new byte[1000])));
+    }
+
     public static List<WalEntry> ReadAll(WriteAheadLog log, long group)
     {
         List<WalEntry> entries = [];
