@@ -19,11 +19,11 @@ internal sealed class WaitDeadline(TimeProvider time, TimeSpan timeout)
         UntilAsync(cancel => ChangeWait.NextAsync(store, keys, seen, onlyDeletes, cancel), cancellationToken);
 
     /// <summary>Waits until an entry of this process has left its wait queue, or until the deadline.</summary>
-    /// <returns>Whether the entry's key and all older keys are gone.</returns>
-    public async ValueTask<bool> UntilGoneAsync(WaitEntry place, CancellationToken cancellationToken)
+    /// <returns>The waiter that may proceed without reading the wait queue, or null.</returns>
+    public async ValueTask<WaitEntry?> UntilGoneAsync(WaitEntry place, CancellationToken cancellationToken)
     {
         await UntilAsync(cancel => new ValueTask(place.Gone.WaitAsync(cancel)), cancellationToken).InPlace();
-        return place.Gone.IsCompleted && await place.Gone.InPlace();
+        return place.Gone.IsCompleted ? await place.Gone.InPlace() : null;
     }
 
     /// <summary>Runs a wait, and cancels it at the timeout. It may also return earlier, so the caller must check its condition.</summary>

@@ -5,7 +5,7 @@ namespace RaftKv.Coordination;
 /// <summary>A holder's or waiter's key in a wait queue, and the lease that the key is attached to.</summary>
 internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLease lease, byte[] key, long revision)
 {
-    private readonly TaskCompletionSource<bool> _gone = new();
+    private readonly TaskCompletionSource<WaitEntry?> _gone = new();
     private LocalWaiters? _localWaiters;
     private int _isLeft;
     private volatile bool _isLost;
@@ -25,11 +25,14 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
     /// <summary>Whether this is an exclusive holder, which means that all older keys are gone.</summary>
     public bool IsAlone { get; set; }
 
+    /// <summary>The caller of this process that most recently began to wait for this key, or null.</summary>
+    public WaitEntry? Successor { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <summary>
-    /// Completes when this process stops maintaining the key. The result is true if the key was deleted and <see cref="IsAlone"/> is set. Otherwise
-    /// waiters must watch the store.
+    /// Completes when this process stops maintaining the key. The result is the waiter that may proceed at once, if there is one. All other waiters
+    /// must read the store.
     /// </summary>
-    public Task<bool> Gone => _gone.Task;
+    public Task<WaitEntry?> Gone => _gone.Task;
 
     /// <summary>A transaction condition that is true while the key exists.</summary>
     public Compare Guard => Compare.CreateRevision(KeyRange.Single(key)).Equal(revision);
@@ -59,13 +62,14 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
             static place =>
             {
                 if (Volatile.Read(ref ((WaitEntry)place!)._isLeft) == 0)
-                    ((WaitEntry)place!).Go(isDeleted: false);
+                    ((WaitEntry)place!).Go(next: null);
             },
             this);
     }
 
     /// <summary>Called when another transaction has deleted the key, and the lease stays in use for another key.</summary>
-    public void GoOn() => Go(isDeleted: true);
+    /// <remarks>The next consumer of a work queue needs no confirmation here, because its claim is conditional on its own key.</remarks>
+    public void GoOn() => Go(IsAlone ? Successor : null);
 
     /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
     public async ValueTask ForgetAsync()
@@ -73,7 +77,7 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         if (Interlocked.Exchange(ref _isLeft, 1) != 0)
             return;
         lease.Tell();
-        Go(isDeleted: true);
+        Go(next: null);
         await leases.GiveBackAsync(lease).InPlace();
     }
 
@@ -87,11 +91,9 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         ReleaseOutcome outcome = ReleaseOutcome.Lost;
         try
         {
-            // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
-            Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
-            if (lease.Lives && await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace())
+            if (lease.Lives && await DeleteAsync(isAsked).InPlace() is (IsDeleted: true, var next))
             {
-                Go(isDeleted: true);
+                Go(next);
                 await leases.GiveBackAsync(lease).InPlace();
                 return _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Released;
             }
@@ -100,9 +102,24 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         {
             outcome = _isLost ? ReleaseOutcome.Lost : ReleaseOutcome.Unknown;
         }
-        Go(isDeleted: false);
+        Go(next: null);
         await leases.GiveUpAsync(lease).InPlace();
         return outcome;
+    }
+
+    private async ValueTask<(bool IsDeleted, WaitEntry? Next)> DeleteAsync(bool isAsked)
+    {
+        // The conditions keep a delayed deletion from removing a later hold's key with the same lease, or application data under this key.
+        Transaction leave = Transaction.When(Guard, LeaseGuard).Then(Operation.Delete(KeyRange.Single(key)));
+        if (!IsAlone || Successor is not { } next)
+            return (await (isAsked ? TryLeaveAsync(leave) : LeaveUnaskedAsync(leave)).InPlace(), null);
+
+        // An exclusive holder has no older keys, so its successor acquires the hold, unless the successor has lost its own key. Checking that in the
+        // same transaction saves a read. See HandoverTests.
+        TransactionResult? left =
+            await store.TryCommitAsync(leave.Then(Operation.Nested(Transaction.When(next.Guard, next.LeaseGuard)))).InPlace();
+        bool isConfirmed = left is { Succeeded: true, Results: [_, TransactionResult { Succeeded: true }] };
+        return (left is null or { Succeeded: true }, isConfirmed ? next : null);
     }
 
     private async ValueTask<bool> TryLeaveAsync(Transaction leave) =>
@@ -126,9 +143,9 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
         }
     }
 
-    private void Go(bool isDeleted)
+    private void Go(WaitEntry? next)
     {
         _localWaiters?.Remove(this);
-        InlineCompletion.Complete(store, () => _gone.TrySetResult(isDeleted && IsAlone));
+        InlineCompletion.Complete(store, () => _gone.TrySetResult(next));
     }
 }

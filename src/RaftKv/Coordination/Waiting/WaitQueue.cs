@@ -216,8 +216,8 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
                 return (WaitResult.TimedOut, awaited.Before);
             if (awaited.IsOne && localWaiters.Find(awaited.Before) is { } predecessor)
             {
-                // An exclusive holder has no older keys, so after its release nothing blocks this caller.
-                if (await deadline.UntilGoneAsync(predecessor, cancellationToken).InPlace())
+                predecessor.Successor = place;
+                if (await deadline.UntilGoneAsync(predecessor, cancellationToken).InPlace() == place)
                     return (WaitResult.Acquired, null);
             }
             else
