@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Encryption;
+using RaftKv.Housekeeping;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
 
@@ -14,6 +15,7 @@ public sealed class RestorePoint
 {
     private readonly BackupReader _place;
     private readonly RestorePlan _plan;
+    private string? _contentWarning;
 
     private RestorePoint(BackupReader place, RestorePlan plan) => (_place, _plan) = (place, plan);
 
@@ -27,7 +29,8 @@ public sealed class RestorePoint
     public string History => BackupName.Describe(_plan.History.Id);
 
     /// <summary>Explains why a newer backup history was skipped, or is null. That happens if its first full backup was never completed.</summary>
-    public string? Warning => _plan.Warning;
+    /// <remarks>After <see cref="Restore"/>, it also reports keys that will not expire, because the backup lacks their time to live.</remarks>
+    public string? Warning => _contentWarning is null ? _plan.Warning : $"{_plan.Warning} {_contentWarning}".TrimStart();
 
     /// <summary>The backup file that contains the state.</summary>
     internal BackupName File => _plan.Last;
@@ -82,6 +85,8 @@ public sealed class RestorePoint
         BackupReader place = _place.With(options.ReadBackupKeys());
         StateBuilder builder = new(place, _plan, new MvccOptions { CacheBytes = options.DivideMemory().CacheBytes }, progress);
         MvccStore store = builder.Build(directory, keepsHistory: revisionBump == 0);
+        if (place.Reporter is null && builder.Warning is { } warning)
+            BackupLog.RestoreWarning(StoreLog.Of(options), options.NodeId, _contentWarning = warning);
         return RestoredDirectory.Complete(store, options, revisionBump == 0 ? 0 : Math.Max(1, first - store.Revision));
     }
 }

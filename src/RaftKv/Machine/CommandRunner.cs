@@ -84,6 +84,7 @@ internal sealed class CommandRunner
         if (command is PlaceBlobsCommand or LoadCommand)
             _journal?.Forget();
         long revision = _transaction.Revision;
+        Leases.Command = (entry.Position.Index.Value, entry.Format);
         int leaseChanges = Leases.Changes.Count;
         StoreResult result = stamp.Session == 0 ? Run(command!, entry, isAwaited, isStamped: false) : RunOnce(command!, stamp, entry, isAwaited);
         if (command!.Reserve == ReserveUse.Release && _transaction.Revision > revision)

@@ -117,7 +117,7 @@ public sealed class RestoreTests
     }
 
     [Fact]
-    public async Task Restoring_a_revision_inside_a_file_omits_dropped_values_and_keeps_short_leases_expiring()
+    public async Task Restoring_a_revision_inside_a_file_omits_dropped_values_and_keeps_the_time_to_live_of_a_revoked_lease()
     {
         await using Site site = new();
         string directory = site.NewDirectory();
@@ -144,7 +144,7 @@ public sealed class RestoreTests
         KeyValueStore restored = await site.OpenAsync(options);
 
         Assert.Equal(["cache/old=saved", "empty=", "lock=held"], (await Site.ContentAsync(restored)).Select(pair => pair.Split(' ')[0]));
-        Assert.Equal(TimeSpan.FromSeconds(5), (await restored.Leases.GetAsync(lease))!.TimeToLive);
+        Assert.Equal(TimeSpan.FromHours(1), (await restored.Leases.GetAsync(lease))!.TimeToLive);
     }
 
     [Fact]

@@ -10,7 +10,7 @@ namespace RaftKv.Backups;
 /// </summary>
 internal sealed record BackupState
 {
-    public const string RecordName = "raftkv/backup";
+    public const string RecordName = BlobNames.BackupRecord;
 
     private const byte Format = 1;
 

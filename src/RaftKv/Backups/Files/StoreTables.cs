@@ -35,6 +35,18 @@ internal static class StoreTables
             entries.Lease(id, lease.TimeToLive, clock is { } now ? RoundedRemaining(lease, now.For(id)) : null);
         });
 
+    /// <summary>Encodes the leases that ended after a log entry. The lease table must follow, because it replaces them in a whole file.</summary>
+    public static ReadOnlyMemory<byte> LeasesEndedAfter(Lister list, long index)
+    {
+        BackupEntryWriter entries = new();
+        foreach (NamedBlob blob in Pages(list, BlobNames.EndedLeaseSlots, PageLeases).SelectMany(static page => page))
+        {
+            if (EndedLeases.Decode(blob.Value) is var lease && lease.Index > index)
+                entries.Lease(lease.Id, lease.TimeToLive);
+        }
+        return entries.Written;
+    }
+
     /// <summary>Encodes all records except <see cref="BackupState"/>, which changes with every backup.</summary>
     public static IEnumerable<ReadOnlyMemory<byte>> Records(Lister list) =>
         Entries(BackupEntryKind.Records, Pages(list, BlobNames.Record([]), PageRecords), static (entries, record) =>

@@ -18,6 +18,9 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     private long _batchBytes;
     private int _batchVersions;
 
+    /// <summary>Describes facts that the files lack for the restored revision, or is null.</summary>
+    public string? Warning { get; private set; }
+
     /// <exception cref="InvalidDataException">The file is truncated or damaged.</exception>
     public void Apply(BackupName file, IEnumerable<ReadOnlyMemory<byte>> content)
     {
@@ -37,7 +40,8 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
         }
         if (!hasEnded)
             throw new InvalidDataException("it lacks its last entry");
-        partial?.Complete(_batch);
+        if (partial is not null)
+            Warning = partial.Complete(_batch) ?? Warning;
     }
 
     /// <summary>Makes the state durable.</summary>

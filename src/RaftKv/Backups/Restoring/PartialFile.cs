@@ -15,10 +15,7 @@ namespace RaftKv.Backups;
 /// <param name="known">The revision up to which earlier files provided the exact state.</param>
 internal sealed class PartialFile(BackupName file, long revision, long known)
 {
-    // The TTL assumed for a lease that was granted and expired within a file that has no journal.
-    private const long UnknownLeaseMilliseconds = 5000;
-
-    private readonly HashSet<long> _unknownLeases = [];
+    private readonly MissingLeases _leases = new();
     private readonly List<TransientValues> _rules = [];
 
     // Keys whose value may be lost: it is empty at the target revision and was overwritten later. Maps the key, in hex, to its mod revision.
@@ -38,15 +35,14 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
                     _suspects[Convert.ToHexString(entry.Key.Span)] = found.ModRevision;
                 break;
             case BackupEntryKind.Version when entry.Lease != 0 && entry.Revision > known:
-                if (batch.GetBlob(BlobNames.Lease(entry.Lease)) is null && _unknownLeases.Add(entry.Lease))
-                    StoreTables.PutLease(batch, entry.Lease, UnknownLeaseMilliseconds);
+                _leases.NoteVersion(batch, entry);
                 break;
             case BackupEntryKind.Leases when !_hasJournal && revision > known:
                 // Without a journal, it is unknown which leases were renewed before the target revision, so renew them all.
                 StoreTables.RenewLeases(batch);
                 break;
-            case BackupEntryKind.Lease when !_hasJournal && _unknownLeases.Contains(entry.Lease):
-                StoreTables.PutLease(batch, entry.Lease, entry.TimeToLive);
+            case BackupEntryKind.Lease when !_hasJournal && revision > known:
+                _leases.NoteLease(batch, entry.Lease, entry.TimeToLive);
                 break;
             case BackupEntryKind.Records:
                 _isInRecords = true;
@@ -64,8 +60,9 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
         }
     }
 
+    /// <returns>A warning about facts that the file lacks, or null.</returns>
     /// <exception cref="RaftKvException">The file does not hold the exact state.</exception>
-    public void Complete(MvccWriteTransaction batch)
+    public string? Complete(MvccWriteTransaction batch)
     {
         if (_isInRecords && !_hasJournal && revision > known && (_recordsDiffer || _equalRecords != CountRecords(batch)))
             throw Unknown("users or other records changed, and the file does not say at which revision");
@@ -78,6 +75,7 @@ internal sealed class PartialFile(BackupName file, long revision, long known)
             // The value is lost, so delete the key. For a cache, a missing entry is correct, but an empty value would be wrong.
             batch.DeleteRange(key);
         }
+        return _leases.Complete(batch);
     }
 
     // RaftKv's own records are ignored, because they are derived from the keys or rewritten on demand.

@@ -8,12 +8,13 @@ internal static class RestoredState
 {
     private const string MemberRecord = "etcd/members";
 
-    /// <summary>Deletes the old cluster's sessions, alarms, wall clocks, member list and backup progress.</summary>
+    /// <summary>Deletes the old cluster's sessions, alarms, ended leases, wall clocks, member list and backup progress.</summary>
     /// <remarks>The result must depend only on the store, because each member of the new cluster may run this step on its own copy.</remarks>
     public static void Finish(MvccWriteTransaction batch)
     {
         StoreTables.Clear(batch, BlobNames.Sessions);
         StoreTables.Clear(batch, BlobNames.Alarms);
+        StoreTables.Clear(batch, BlobNames.NextEndedLease);
         ClockRecord.ForgetWallClocks(batch);
         batch.DeleteBlob(BlobNames.Record(KeyRange.Bytes(MemberRecord)));
         if (batch.GetBlob(BackupState.Blob.Span) is { } state)

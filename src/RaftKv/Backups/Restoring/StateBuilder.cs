@@ -12,6 +12,9 @@ namespace RaftKv.Backups;
 /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
 internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOptions options, Action<long, long>? progress)
 {
+    /// <inheritdoc cref="ChangeReplay.Warning"/>
+    public string? Warning { get; private set; }
+
     /// <summary>Builds the store and returns it open. Replaces any store in the directory.</summary>
     /// <exception cref="RaftKvException">
     /// A file cannot be read. The message includes the file and the last state that can be restored without it.
@@ -29,6 +32,9 @@ internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOpt
                 Apply(replay, file, Reported(content, size => $"has applied {done} of {changes.Count} change files, and has read {size} of {file}"));
             }
             replay.Complete(new BackupState { History = plan.History.Id, KeyId = place.LastKeyId });
+            Warning = replay.Warning;
+            if (Warning is not null)
+                place.Reporter?.Warn(Warning);
             progress?.Invoke(changes.Count + 1, changes.Count + 1);
             return store;
         }

@@ -45,9 +45,11 @@ internal sealed class ChangeSource
         TableChange[]? changes = journal.Read(_store!, afterIndex, Revision)?.Where(change => change.Kind != TableChangeKind.EmptyPut
             || Array.Exists(rules, rule => change.Name.AsSpan().StartsWith(rule.KeyPrefix.Span))).ToArray();
         bool writesJournal = changes is not null && from < Revision && (changes.Length > 0 || writesRecords || !keepsLeases);
+        ReadOnlyMemory<byte> ended = changes is null && from < Revision ? StoreTables.LeasesEndedAfter(List, afterIndex) : default;
         return Versions(from)
             .Concat(writesJournal ? JournalEntries.Write(changes!) : [])
-            .Concat(keepsLeases ? [] : StoreTables.Leases(List, _clock))
+            .Concat(ended.IsEmpty ? [] : [ended])
+            .Concat(keepsLeases && ended.IsEmpty ? [] : StoreTables.Leases(List, _clock))
             .Concat(writesRecords || writesJournal ? StoreTables.Records(List) : [])
             .Append(end.Written);
     }

@@ -14,9 +14,13 @@ internal static class BlobNames
     private const byte LoadKind = 5;
     private const byte ClockKind = 6;
     private const byte ErasureKind = 7;
+    private const byte EndedLeaseKind = 9;
 
     /// <summary>The maximum length of a name.</summary>
     public const int BytesMax = 128;
+
+    /// <summary>The name of the record in which the leader tracks its backups.</summary>
+    public const string BackupRecord = "raftkv/backup";
 
     /// <summary>The name prefix of all leases.</summary>
     public static ReadOnlyMemory<byte> Leases { get; } = new byte[] { LeaseKind };
@@ -32,6 +36,15 @@ internal static class BlobNames
 
     /// <summary>Parses the ID from the name of a lease.</summary>
     public static long LeaseOf(ReadOnlySpan<byte> name) => BinaryPrimitives.ReadInt64BigEndian(name[1..]);
+
+    /// <summary>The name of the next slot's number in the ring of ended leases. It is also a prefix of <see cref="EndedLeaseSlots"/>.</summary>
+    public static ReadOnlyMemory<byte> NextEndedLease { get; } = new byte[] { EndedLeaseKind };
+
+    /// <summary>The name prefix of the slots in the ring of ended leases.</summary>
+    public static ReadOnlyMemory<byte> EndedLeaseSlots { get; } = new byte[] { EndedLeaseKind, 0 };
+
+    /// <summary>The name of a slot in the ring of ended leases: its number, big-endian.</summary>
+    public static byte[] EndedLease(long slot) => Numbered(EndedLeaseKind, slot);
 
     /// <summary>The name prefix of all parts of sessions.</summary>
     public static ReadOnlyMemory<byte> Sessions { get; } = new byte[] { SessionKind };

@@ -20,6 +20,9 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
     /// <summary>The last reading of the clock in this batch, or null.</summary>
     public ClockRecord? Clock { get; private set; }
 
+    /// <summary>The log index and the machine format of the command that is running.</summary>
+    public (long Index, int Format) Command { get; set; }
+
     public bool Has(long id) => transaction.GetBlob(BlobNames.Lease(id)) is not null;
 
     /// <summary>Grants a lease. Returns false if the ID is taken.</summary>
@@ -37,7 +40,7 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
     public bool TryEnd(long id)
     {
         byte[] name = BlobNames.Lease(id);
-        if (transaction.GetBlob(name) is null)
+        if (transaction.GetBlob(name) is not { } blob)
             return false;
         for (ReadOnlyMemory<byte> last = default; transaction.KeysOfLease(id, last.Span, KeyBytesAtOnce) is [_, ..] keys; last = keys[^1])
         {
@@ -46,6 +49,8 @@ internal sealed class StoredLeases(MvccWriteTransaction transaction, Action? goe
             goesOn?.Invoke();
         }
         transaction.DeleteBlob(name);
+        if (Command.Format >= MachineFormat.Eighth)
+            EndedLeases.Add(transaction, id, LeaseRecord.Decode(blob).TimeToLive, Command.Index);
         _changes.Add(new LeaseChange(id, null));
         return true;
     }

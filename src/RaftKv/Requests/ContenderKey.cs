@@ -9,22 +9,25 @@ internal static class ContenderKey
 {
     /// <summary>Whether a key ends with the ID of the lease that it is attached to.</summary>
     /// <remarks>etcd's own clients write the ID in Go's signed hexadecimal. Some other clients write it in decimal.</remarks>
-    public static bool Is(KeyValue pair)
+    public static bool Is(KeyValue pair) => Is(pair.Key.Span, pair.Lease);
+
+    /// <inheritdoc cref="Is(KeyValue)"/>
+    public static bool Is(ReadOnlySpan<byte> key, long lease)
     {
-        ReadOnlySpan<byte> id = LastPart(pair);
-        if (pair.Lease == 0)
+        ReadOnlySpan<byte> id = LastPart(key);
+        if (lease == 0)
             return false;
-        if (long.TryParse(id, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) && number == pair.Lease)
+        if (long.TryParse(id, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long number) && number == lease)
             return true;
-        return TryReadHexadecimal(id, out number) && number == pair.Lease;
+        return TryReadHexadecimal(id, out number) && number == lease;
     }
 
     /// <summary>Whether a key could be a contender's key, judging only by its name.</summary>
     public static bool CouldBe(KeyValue pair) =>
-        TryReadHexadecimal(LastPart(pair), out _)
-        || long.TryParse(LastPart(pair), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
+        TryReadHexadecimal(LastPart(pair.Key.Span), out _)
+        || long.TryParse(LastPart(pair.Key.Span), NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
 
-    private static ReadOnlySpan<byte> LastPart(KeyValue pair) => pair.Key.Span[(pair.Key.Span.LastIndexOf((byte)'/') + 1)..];
+    private static ReadOnlySpan<byte> LastPart(ReadOnlySpan<byte> key) => key[(key.LastIndexOf((byte)'/') + 1)..];
 
     private static bool TryReadHexadecimal(ReadOnlySpan<byte> id, out long number)
     {
