@@ -75,7 +75,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         _present = new WatchStartRevision(async range =>
             (await RangeAsync(KeyRange.Single(range.Start), CountOnly).ConfigureAwait(false)).Revision + 1);
         Leases = new RemoteLeases(_calls);
-        _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime));
+        _expiring = new RemoteExpiringWrites(_writer, new SharedLeases(Leases, _leaseTime) { CallTimeout = new(time, read.RequestTimeout) });
         Administration = new ClusterAdministration(_connections, _calls, _login);
     }
 

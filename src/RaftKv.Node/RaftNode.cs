@@ -262,6 +262,9 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
     /// <inheritdoc cref="Driver.GraceEndedInput"/>
     internal void EndGrace() => _parts.EndGrace();
 
+    /// <summary>Describes what is known about why there is no leader.</summary>
+    internal string ExplainNoLeader() => _parts.Publisher.Explain(_parts.Host.Outages());
+
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
     // Opens a host that runs only this group.

@@ -626,17 +626,10 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private ValueTask FreshenAsync(ReadOptions read, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        StartupExpiry startup = _parts.Leases.Startup;
+        ExpiryGate gate = _parts.Leases.Gate;
         if (!read.Serializable)
-            return startup.IsDone ? _node.ReadBarrierAsync(cancellationToken) : FreshenFirstAsync(cancellationToken);
-        return startup.DelaysLocalRead() ? startup.WaitIfAloneAsync(cancellationToken) : ValueTask.CompletedTask;
-    }
-
-    // The read needs a barrier of its own, because the shared wait may have begun before the call.
-    private async ValueTask FreshenFirstAsync(CancellationToken cancellationToken)
-    {
-        await _node.ReadBarrierAsync(cancellationToken).InPlace();
-        await _parts.Leases.Startup.WaitAsync(cancellationToken).InPlace();
+            return gate.IsOpen ? _node.ReadBarrierAsync(cancellationToken) : gate.ReadBarrierAsync(cancellationToken);
+        return gate.DelaysLocalRead() ? gate.WaitIfAloneAsync(cancellationToken) : ValueTask.CompletedTask;
     }
 
     // Does not use InPlace: the caller's code runs after an await in an iterator, and must not run on the library's threads.
@@ -659,6 +652,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     private async ValueTask<PutResult> DeclareCacheAndPutAsync(
         ReadOnlyMemory<byte> prefix, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options, CancellationToken token)
     {
+        CallDeadline deadline = _node.CallTimeout.Begin();
         try
         {
             await DropOldValuesAsync(prefix, DeclaredCachePrefixes.Mark, token).InPlace();
@@ -668,7 +662,7 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
         {
             // The next cache put retries the declaration.
         }
-        return await ProposePutAsync(key, value, options, token).InPlace();
+        return await deadline.Limit(ProposePutAsync(key, value, options, token), WriteOutcome.Unknown).InPlace();
     }
 
     private ValueTask<PutResult> ProposePutAsync(

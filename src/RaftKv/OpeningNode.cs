@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using System.Security.Cryptography;
+using RaftKv.Calls;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
@@ -59,6 +60,8 @@ internal sealed class OpeningNode : IRaftNode
     public Action? Opened { get; set; }
 
     public TimeProvider Time { get; }
+
+    public CallTimeout CallTimeout => field ??= new CallTimeout(Time, _options.RequestTimeout, FindOutage);
 
     public RaftNodeStatus Status => _node?.Status ?? _status;
 
@@ -138,8 +141,8 @@ internal sealed class OpeningNode : IRaftNode
 
     public async Task<NodeId> WaitForLeaderAsync(CancellationToken cancellationToken = default)
     {
-        await UntilOpenAsync(cancellationToken).InPlace();
-        return await _node!.WaitForLeaderAsync(cancellationToken).InPlace();
+        CallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        return await deadline.Limit(new ValueTask<NodeId>(_node!.WaitForLeaderAsync(cancellationToken)), WriteOutcome.NotApplied).InPlace();
     }
 
     public async Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default)
@@ -250,15 +253,29 @@ internal sealed class OpeningNode : IRaftNode
 
     private async ValueTask<CommandResult> ProposeLaterAsync(ReadOnlyMemory<byte> payload, CancellationToken cancellationToken)
     {
-        await UntilOpenAsync(cancellationToken).InPlace();
-        return await _node!.ProposeAsync(payload, cancellationToken).InPlace();
+        CallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        return await deadline.ProposeAsync(_node!, payload, cancellationToken).InPlace();
     }
 
     private async ValueTask ReadLaterAsync(CancellationToken cancellationToken)
     {
-        await UntilOpenAsync(cancellationToken).InPlace();
-        await _node!.ReadBarrierAsync(cancellationToken).InPlace();
+        CallDeadline deadline = await BeginCallAsync(cancellationToken).InPlace();
+        await deadline.Limit(_node!.ReadBarrierAsync(cancellationToken)).InPlace();
     }
+
+    private async ValueTask<CallDeadline> BeginCallAsync(CancellationToken cancellationToken)
+    {
+        CallDeadline deadline = CallTimeout.Begin();
+        await UntilOpenAsync(cancellationToken).InPlace();
+        return deadline;
+    }
+
+    private RaftKvException? FindOutage() => Leader is not null
+        ? null
+        : new RaftKvException($"No leader was known before the deadline. {Member?.ExplainNoLeader()}".TrimEnd(), WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.NoLeader,
+        };
 
     private static RaftKvException Closed() =>
         new("The store was closed before it was opened.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };

@@ -41,7 +41,7 @@ internal sealed class StoreParts
         HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
         StoreSpace space = new(node, machine, options.StoreBytesMax);
         _admission = new WriteAdmission(node, machine, space, policy.YieldsToWrites);
-        Proposer = new StoreProposer(node, Rules, _admission, options.RequestTimeout, Memory.RequestBytes);
+        Proposer = new StoreProposer(node, Rules, _admission, node.CallTimeout, Memory.RequestBytes);
         Alarms = new StoreAlarms(node, machine, Proposer);
         History = new HistorySize(node, Reader, policy, StoreLog.Of(options));
         Records = new StoreRecords(Reader, Proposer);
@@ -55,9 +55,10 @@ internal sealed class StoreParts
         };
         TimeProvider? leaseTime = options.LeaseTimeProvider ?? (options.TimeProvider == TimeProvider.System ? null : options.TimeProvider);
         GivenLeaseTime = leaseTime == node.Time ? null : leaseTime;
-        Leases = new StoreLeases(node, machine, Reader, Proposer, options.RequestTimeout, GivenLeaseTime);
-        Expiring = new ExpiringWrites(Rules, Proposer, new SharedLeases(Leases, GivenLeaseTime ?? node.Time, node.DrawNumber));
-        Proposer.BeforeProposal = Leases.Startup.DelayAsync;
+        Leases = new StoreLeases(node, machine, Reader, Proposer, GivenLeaseTime);
+        SharedLeases shared = new(Leases, GivenLeaseTime ?? node.Time, node.DrawNumber) { CallTimeout = node.CallTimeout };
+        Expiring = new ExpiringWrites(Rules, Proposer, shared);
+        Proposer.BeforeProposal = Leases.Gate.DelayAsync;
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
         (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
@@ -172,9 +173,10 @@ internal sealed class StoreParts
     public async ValueTask DropOldValuesAsync(ReadOnlyMemory<byte> keyPrefix, ReadOnlyMemory<byte> valuePrefix, CancellationToken cancellationToken)
     {
         Rules.CheckKey(keyPrefix);
+        CallDeadline deadline = Node.CallTimeout.Begin();
         RecordChange declaration = TransientRecords.Add(keyPrefix, valuePrefix);
         if (await Records.GetAsync(declaration.Name, serializable: false, cancellationToken).InPlace() is null)
-            await Records.ChangeAsync([declaration], cancellationToken).InPlace();
+            await deadline.Limit(Records.ChangeAsync([declaration], cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>

@@ -13,7 +13,7 @@ namespace RaftKv.Calls;
 /// Proposes commands and returns their results. Transient failures are retried until the deadline. A retried write is applied only once, because the
 /// state machine recognizes its <see cref="SessionStamp"/>.
 /// </summary>
-internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission guard, TimeSpan requestTimeout, long requestBytesMax)
+internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdmission guard, CallTimeout timeout, long requestBytesMax)
 {
     // Smaller commands do not count toward the memory limit for requests, so that limit never rejects them.
     private const int LargeBytesMin = 16 * 1024;
@@ -61,9 +61,11 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     /// </remarks>
     public async ValueTask<long> OpenSessionAsync(CancellationToken cancellationToken)
     {
+        CallDeadline deadline = timeout.Begin();
         await RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
         SessionStamp first = new(node.DrawNumber() | 1, Slot: 0, Sequence: 1, IsNew: true);
-        await AskAsync(new OperationCommand(Operation.Nested(Transaction.Always())), null, Accept, cancellationToken, first).InPlace();
+        OperationCommand empty = new(Operation.Nested(Transaction.Always()));
+        await deadline.Limit(AskAsync(empty, null, Accept, cancellationToken, first), WriteOutcome.NotApplied).InPlace();
         return first.Session;
     }
 
@@ -101,7 +103,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         if (unjudged is not null)
             rules.Check(unjudged);
         bool isAdmitted = guard.TryAdmit(command);
-        long start = node.Time.GetTimestamp();
+        CallDeadline deadline = timeout.Begin();
         for (int round = 0; ; round++)
         {
             SessionStamp stamp = isGiven || node.Status.ActiveFormat.Machine < MachineFormat.Second ? given : _session.Take() ?? default;
@@ -116,25 +118,25 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
                 if (isGiven && stamp.Session == 0)
                     return answer(new StoreResult { Status = StoreStatus.SessionForgotten, Revision = 0, CompactedRevision = 0 });
                 if (!isAdmitted)
-                    await guard.WaitForRoomAsync(command, requestTimeout - node.Time.GetElapsedTime(start), cancellationToken).InPlace();
+                    await guard.WaitForRoomAsync(command, deadline.Left, cancellationToken).InPlace();
                 if (payload.Span[0] > node.Status.ActiveFormat.Machine)
-                    await RequireAsync(payload.Span[0], cancellationToken).InPlace();
+                    await deadline.Limit(RequireAsync(payload.Span[0], cancellationToken)).InPlace();
                 if (BeforeProposal is { } delay)
-                    await delay(command, cancellationToken).InPlace();
+                    await deadline.Limit(delay(command, cancellationToken)).InPlace();
                 StoreResult result;
                 bool mayHaveRun = false;
                 try
                 {
-                    result = Read(await node.ProposeAsync(payload, cancellationToken).InPlace());
+                    result = Read(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace());
                 }
                 catch (RaftKvException failure) when (MayTryAgain(failure, stamp.Session != 0))
                 {
-                    (result, mayHaveRun) = await AskAgainAsync(payload, stamp, failure, start, cancellationToken).InPlace();
+                    (result, mayHaveRun) = await AskAgainAsync(payload, stamp, failure, deadline, cancellationToken).InPlace();
                 }
                 wasAnswered = result.Status != StoreStatus.SessionForgotten;
                 if (!wasAnswered && !isGiven)
                     pauses = !_session.Renew(stamp.Session);
-                if (IsFinal(result, payload, isGiven, mayHaveRun, start))
+                if (IsFinal(result, payload, isGiven, mayHaveRun, deadline))
                 {
                     command.Answered();
                     return answer(result);
@@ -157,7 +159,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     }
 
     // Returns false if the command changed nothing and produced no usable response. It must then be proposed again as a new write.
-    private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool isGiven, bool mayHaveRun, long start)
+    private bool IsFinal(in StoreResult result, ReadOnlyMemory<byte> payload, bool isGiven, bool mayHaveRun, CallDeadline deadline)
     {
         bool isEvicted = result.Status == StoreStatus.SessionForgotten;
         if (isEvicted && mayHaveRun)
@@ -169,7 +171,7 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
         }
         if (isGiven || !(isEvicted || result is { Status: StoreStatus.AppliedUnanswered, Effect: WriteEffect.Unchanged }))
             return true;
-        if (node.Time.GetElapsedTime(start) >= requestTimeout)
+        if (deadline.Left <= TimeSpan.Zero)
             throw Refusal(RaftKvError.Busy, "The cluster was too busy to run the write before the deadline; nothing was changed.");
         return false;
     }
@@ -190,19 +192,20 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     {
         if (format <= node.Status.ActiveFormat.Machine)
             return;
+        CallDeadline deadline = timeout.Begin();
         await node.ReadBarrierAsync(cancellationToken).InPlace();
-        long start = node.Time.GetTimestamp();
         (TimeSpan waited, long applied) = (TimeSpan.Zero, node.Status.Applied.Value);
         while (format > node.Status.ActiveFormat.Machine)
         {
-            if (_hasWaited || waited > _formatTime || node.Time.GetElapsedTime(start) > _formatTime + requestTimeout)
+            // A request timeout may be shorter than the wait. The caller should still learn that the format is the cause.
+            if (_hasWaited || waited > _formatTime || (deadline.Left <= _formatPause && waited > timeout.Length / 2))
             {
                 _hasWaited = true;
                 string message = $"This operation needs format {format} of the store, but format {node.Status.ActiveFormat.Machine} is active. "
                     + "Upgrade all members, and activate the new format.";
                 throw new RaftKvException(message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.FormatNotActive };
             }
-            await PauseAsync(_formatPause, cancellationToken).InPlace();
+            await deadline.Limit(PauseAsync(_formatPause, cancellationToken)).InPlace();
             // If the node has stopped, the barrier throws the reason.
             if (node.Stopped.IsCompleted)
                 await node.ReadBarrierAsync(cancellationToken).InPlace();
@@ -258,29 +261,25 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
     }
 
     private async Task<(StoreResult Result, bool MayHaveRun)> AskAgainAsync(
-        ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, long start, CancellationToken cancellationToken)
+        ReadOnlyMemory<byte> payload, SessionStamp stamp, RaftKvException failure, CallDeadline deadline, CancellationToken cancellationToken)
     {
         bool isOnce = stamp.Session != 0;
         bool mayHaveRun = failure.Outcome == WriteOutcome.Unknown;
         for (Backoff backoff = new(_pauseMin, _pauseMax); ;)
         {
             TimeSpan pause = backoff.Next();
-            TimeSpan left = requestTimeout - node.Time.GetElapsedTime(start) - pause;
-            if (left <= TimeSpan.Zero || !MayTryAgain(failure, isOnce))
+            if (deadline.Left <= pause || !MayTryAgain(failure, isOnce))
                 throw mayHaveRun && failure.Outcome == WriteOutcome.NotApplied ? Unknown(failure.Message, failure) : failure;
             await PauseAsync(pause, cancellationToken).InPlace();
+            if (deadline.Left <= TimeSpan.Zero)
+                continue;
 
             // Clear IsNew. An earlier attempt may have created the session. If it was evicted since, recreating it would apply the write twice.
             if (mayHaveRun && stamp.IsNew)
                 payload = CommandCodec.Write(Decode(payload), stamp = stamp with { IsNew = false });
             try
             {
-                Task<CommandResult> asked = node.ProposeAsync(payload, cancellationToken).AsTask();
-                return (Read(await asked.WaitAsync(left, node.Time, cancellationToken).InPlace()), mayHaveRun);
-            }
-            catch (TimeoutException)
-            {
-                throw Unknown("The deadline passed; the write may still happen.", failure);
+                return (Read(await deadline.ProposeAsync(node, payload, cancellationToken).InPlace()), mayHaveRun);
             }
             catch (RaftKvException again)
             {

@@ -32,13 +32,13 @@ internal sealed class LeaderLeases
     private ClockTime _offset;
     private bool _hasLoggedClock;
     private long _tickedAt;
-    private int _wallClocksLogged;
 
     private long _downtime;
     private int _pollPassesLeft;
     private bool _awaitsQuorum;
     private long? _sweepUntil;
-    private bool _isLogging;
+    private LeaseBatch? _logging;
+    private bool _hasLoggingFailed;
     private bool _isStopping;
 
     /// <param name="time">The local time.</param>
@@ -49,7 +49,7 @@ internal sealed class LeaderLeases
     public LeaderLeases(LeaseTime time, List<LeaseChange> leases, ClockReading last, ClockTime offset, bool hasClock)
     {
         (_time, _offset, _tickedAt) = (time, offset, last.Time.Total - offset.Total);
-        (_wallClocks, _wallClocksLogged) = (new WallClocks(last, offset.Total), last.WallClocks.Count);
+        _wallClocks = new WallClocks(last, offset.Total);
         if (hasClock)
             _table.UseClock();
         _unused = new UnusedLeases(_table);
@@ -58,7 +58,7 @@ internal sealed class LeaderLeases
         (_pollPassesLeft, IsSwept) = _awaitsQuorum ? (PollPassesMax, false) : (0, true);
     }
 
-    /// <summary>Whether the keys that expired before this term are deleted, or deleting them has failed.</summary>
+    /// <summary>Whether the keys that expired before this term or the last sweep are deleted, or deleting them has failed.</summary>
     public bool IsSwept { get; private set; }
 
     /// <summary>Whether this leader must poll the voters, to send them the cluster's clock and to sample their wall clocks.</summary>
@@ -110,11 +110,10 @@ internal sealed class LeaderLeases
     /// <summary>Records a member's wall clock, and counts the downtime that a quorum now agrees on.</summary>
     public void AddWallClock(NodeId member, long wallMillis, long askedAt, NodeId[] voters)
     {
-        _wallClocks.Add(member, wallMillis, askedAt, _time.Now().Total);
-        int responses = _wallClocks.Responses(voters);
-        _awaitsQuorum &= 2 * responses <= voters.Length;
-        _pollPassesLeft = responses == voters.Length ? 0 : _pollPassesLeft;
-        long more = _wallClocks.Downtime(voters) - _downtime;
+        _wallClocks.Add(member, wallMillis, askedAt, _time.Now().Total, voters);
+        _awaitsQuorum &= !_wallClocks.HasQuorum;
+        _pollPassesLeft = _wallClocks.IsDecided ? 0 : _pollPassesLeft;
+        long more = _wallClocks.Downtime - _downtime;
         if (more < DowntimeMillisMin)
             return;
         _downtime += more;
@@ -130,10 +129,18 @@ internal sealed class LeaderLeases
         }
     }
 
+    /// <summary>Starts another sweep if keys are overdue, as after a pause of this process. A store that cannot write starts none.</summary>
+    public void BeginSweep()
+    {
+        long now = _time.Now().Total;
+        if (IsSwept && !_hasLoggingFailed && (_logging?.Expiring.Count > 0 || _table.HasExpiringKeysDue(now)))
+            (IsSwept, _sweepUntil) = (false, now);
+    }
+
     /// <summary>Returns true once, when <see cref="IsSwept"/> becomes true.</summary>
     public bool CompleteSweep()
     {
-        if (IsSwept || _pollPassesLeft > 0 || _isLogging)
+        if (IsSwept || _pollPassesLeft > 0 || _logging is not null)
             return false;
         _sweepUntil ??= _time.Now().Total;
         return IsSwept = !_table.HasExpiringKeysDue(_sweepUntil.Value);
@@ -212,13 +219,13 @@ internal sealed class LeaderLeases
         }
         if (_table.HasClock && (batch.Readings.Count > 0 || IsTickDue(now)))
         {
-            batch.Clock = new ClockReading(now + _offset, _wallClocks.At(now.Total));
-            (_hasLoggedClock, _tickedAt, _wallClocksLogged) = (true, now.Total, _wallClocks.Count);
+            batch.Clock = new ClockReading(now + _offset, _wallClocks.TakeReadings(now.Total));
+            (_hasLoggedClock, _tickedAt) = (true, now.Total);
             // Remove unused leases along with a clock reading. The clock is logged regularly as long as any lease of expiring keys exists.
             while (batch.Readings.Count + batch.Unused.Count < readingsMax && _unused.TakeIdle(now.Total) is { } idle)
                 batch.Unused.Add(new LeaseReading(idle.Id, idle.Grant, LeaseReading.Unused));
         }
-        _isLogging = true;
+        _logging = batch;
         return batch;
     }
 
@@ -228,7 +235,7 @@ internal sealed class LeaderLeases
     public void Complete(LeaseBatch batch, bool isApplied)
     {
         ClockTime now = _time.Now();
-        _isLogging = false;
+        (_logging, _hasLoggingFailed) = (null, !isApplied);
         // If the log write failed, stop delaying requests: a store that cannot write must still serve reads.
         IsSwept |= !isApplied;
         if (!isApplied)
@@ -250,7 +257,7 @@ internal sealed class LeaderLeases
     private bool MayHold(LeaseEntry entry) => !_isStopping && !(entry.CountsDowntime && _table.HasClock);
 
     private bool IsTickDue(ClockTime now) =>
-        _table is { HasClock: true, WithDeadline: > 0 } && (now.Total - _tickedAt >= TickMillis || _wallClocks.Count > _wallClocksLogged);
+        _table is { HasClock: true, WithDeadline: > 0 } && (now.Total - _tickedAt >= TickMillis || _wallClocks.HasUnloggedChange);
 
     private void CollectDue(LeaseBatch batch, LeaseEntry entry, long now)
     {

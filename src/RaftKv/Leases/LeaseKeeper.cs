@@ -73,6 +73,8 @@ internal sealed class LeaseKeeper
         {
             if (LeadsIn() is not { } term)
                 return false;
+            if (call.Id == ExpiryLeaseIds.First)
+                _leases?.BeginSweep();
             if (_leases is null || _term != term)
                 _waiting.Add(call);
             else

@@ -19,6 +19,9 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     private readonly Dictionary<NodeId, (long Number, RemoteLeaseCalls Calls)[]> _served = [];
     private readonly List<LocalLeaseCall> _unasked = [];
 
+    // Datagrams that were repeated, until their requests have timed out. On a slow link, every response arrives after the repetition.
+    private readonly Dictionary<long, Asked> _repeated = [];
+
     // Requests that a non-leader has rejected. They wait for the next tick, because an immediate retry would spin until there is a leader.
     private List<LocalLeaseCall> _later = [];
 
@@ -69,6 +72,7 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
             open = [.. _open];
             _open.Clear();
             _asked.Clear();
+            _repeated.Clear();
             _unasked.Clear();
             _later.Clear();
         }
@@ -117,6 +121,12 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
                     continue;
                 again.AddRange(asked.Calls);
                 _asked.Remove(number);
+                _repeated.Add(number, asked);
+            }
+            foreach ((long number, Asked asked) in _repeated)
+            {
+                if (node.Time.GetElapsedTime(asked.At, now) > timeout)
+                    _repeated.Remove(number);
             }
             while (_open.TryPeek(out LocalLeaseCall? oldest) && (oldest.IsOver || oldest.Deadline <= now))
                 late.Add(_open.Dequeue());
@@ -190,13 +200,18 @@ internal sealed class LeaseRoute(IRaftNode node, LeaseKeeper keeper, TimeSpan ti
     private void Take(long number, List<LeaseAnswer> answers)
     {
         Asked? asked;
+        bool isRepeated;
         lock (_lock)
         {
-            if (!_asked.Remove(number, out asked) || asked.Calls.Count != answers.Count)
+            isRepeated = _repeated.Remove(number, out asked);
+            if (!(isRepeated || _asked.Remove(number, out asked)) || asked!.Calls.Count != answers.Count)
                 return;
         }
         for (int i = 0; i < answers.Count; i++)
-            asked.Calls[i].End(answers[i]);
+        {
+            if (!isRepeated || answers[i].Verdict != LeaseVerdict.AskAgain)
+                asked.Calls[i].End(answers[i]);
+        }
         Send();
     }
 

@@ -1,4 +1,5 @@
 using System.Numerics;
+using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node.Threads;
 
@@ -32,6 +33,9 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     /// <summary>A step is at most 400 ms plus the time to live divided by this. Fewer steps need fewer leases, but keys expire later.</summary>
     public int StepsPerTimeToLive { get; init; } = 400;
 
+    /// <summary>Limits a whole write, including its grant and its renewal. If it is null, each step has only its own timeout.</summary>
+    public CallTimeout? CallTimeout { get; init; }
+
     /// <summary>Returns a lease that lasts at least the given time from now, as long as this process's clock runs at the cluster's rate.</summary>
     /// <param name="put">The key and its time.</param>
     /// <param name="isNew">Whether the last lease for that time was found to be gone.</param>
@@ -46,26 +50,27 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     public async ValueTask<T> WriteAsync<T>(
         IReadOnlyList<ExpiringPut> puts, Func<long[], ValueTask<T>> write, CancellationToken cancellationToken)
     {
+        CallDeadline deadline = CallTimeout?.Begin() ?? default;
         for (int attempt = 1; ; attempt++)
         {
             cancellationToken.ThrowIfCancellationRequested();
             Shared[] taken = [.. puts.Select(put => Take(put, isNew: false))];
-            long[] ids = await UntilGrantedAsync(taken, cancellationToken).InPlace();
+            long[] ids = await deadline.Limit(UntilGrantedAsync(taken, cancellationToken), WriteOutcome.NotApplied).InPlace();
             try
             {
-                T result = await write(ids).InPlace();
-                await RenewAsync(ids, cancellationToken).InPlace();
+                T result = await deadline.Limit(write(ids), WriteOutcome.Unknown).InPlace();
+                await RenewAsync(ids, deadline, cancellationToken).InPlace();
                 return result;
             }
             catch (RaftKvException responseLost) when (responseLost.Outcome == WriteOutcome.Applied)
             {
-                await RenewAsync(ids, cancellationToken).InPlace();
+                await RenewAsync(ids, deadline, cancellationToken).InPlace();
                 throw;
             }
             catch (RaftKvException gone) when (gone is { Error: RaftKvError.LeaseNotFound, Outcome: WriteOutcome.NotApplied })
             {
                 // If all shared leases still exist, the missing lease is one that the caller specified.
-                if (await RenewAsync(ids, cancellationToken).InPlace())
+                if (await RenewAsync(ids, deadline, cancellationToken).InPlace())
                     throw;
                 if (attempt == AttemptsMax)
                     throw TooSlow(gone);
@@ -169,14 +174,14 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
 
     // After a write, this restarts the time to live on the leader, regardless of the write's duration and the local clock. Returns whether all leases
     // were renewed.
-    private async ValueTask<bool> RenewAsync(long[] ids, CancellationToken cancellationToken) =>
-        !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, cancellationToken))]).InPlace()).Contains(false);
+    private async ValueTask<bool> RenewAsync(long[] ids, CallDeadline deadline, CancellationToken cancellationToken) =>
+        !(await Task.WhenAll([.. ids.Distinct().Select(id => RenewAsync(id, deadline, cancellationToken))]).InPlace()).Contains(false);
 
-    private async Task<bool> RenewAsync(long id, CancellationToken cancellationToken)
+    private async Task<bool> RenewAsync(long id, CallDeadline deadline, CancellationToken cancellationToken)
     {
         try
         {
-            await leases.KeepAliveAsync(id, cancellationToken).InPlace();
+            await deadline.Limit(leases.KeepAliveAsync(id, cancellationToken), WriteOutcome.Unknown).InPlace();
             return true;
         }
         catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)

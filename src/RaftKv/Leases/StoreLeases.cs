@@ -1,7 +1,6 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
-using RaftKv.Node;
 using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
@@ -15,7 +14,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
     private static readonly TimeSpan CatchUpMax = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan StopMax = TimeSpan.FromSeconds(1);
 
-    private readonly IRaftNode _node;
+    private readonly OpeningNode _node;
     private readonly StoreReader _reader;
     private readonly StoreProposer _proposer;
     private readonly LeaseKeeper _keeper;
@@ -26,13 +25,12 @@ internal sealed class StoreLeases : ILeases, IDisposable
     private readonly ITimer? _advances;
     private volatile bool _isClosed;
 
-    public StoreLeases(
-        OpeningNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeSpan requestTimeout, TimeProvider? given)
+    public StoreLeases(OpeningNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, TimeProvider? given)
     {
         (_node, _reader, _proposer) = (node, reader, proposer);
         _keeper = new LeaseKeeper(node, machine, reader, proposer, given);
-        _route = new LeaseRoute(node, _keeper, requestTimeout, machine.Waiting);
-        Startup = new StartupExpiry(node, reader, _route);
+        _route = new LeaseRoute(node, _keeper, node.CallTimeout.Length, machine.Waiting);
+        Gate = new ExpiryGate(node, reader, _route);
         machine.LeasesChanged = _keeper.Changed;
         machine.KeysDetached = _keeper.Detached;
         _passes = node.Time.CreateTimer(static self => ((StoreLeases)self!).Pass(), this, Interval, Interval);
@@ -43,7 +41,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
     /// <inheritdoc cref="LeaseKeeper.Expired"/>
     public long Expired => _keeper.Expired;
 
-    public StartupExpiry Startup { get; }
+    public ExpiryGate Gate { get; }
 
     /// <summary>Handles a datagram from another member.</summary>
     public void Hear(NodeId from, ReadOnlyMemory<byte> datagram)
@@ -83,8 +81,9 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public async ValueTask<LeaseGrant> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
+        CallDeadline deadline = _node.CallTimeout.Begin();
         await _proposer.RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
-        LeaseAnswer answer = await _route.AskAsync(id, keepsAlive: true, cancellationToken).InPlace();
+        LeaseAnswer answer = await deadline.Limit(_route.AskAsync(id, keepsAlive: true, cancellationToken), WriteOutcome.Unknown).InPlace();
         if (answer.Verdict == LeaseVerdict.NotFound)
             throw StoreProposer.LeaseNotFound(id);
         return new LeaseGrant { Id = id, TimeToLive = TimeSpan.FromMilliseconds(answer.TimeToLive) };
@@ -95,14 +94,15 @@ internal sealed class StoreLeases : ILeases, IDisposable
 
     public async ValueTask<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default)
     {
+        CallDeadline deadline = _node.CallTimeout.Begin();
         await _proposer.RequireAsync(MachineFormat.Second, cancellationToken).InPlace();
-        LeaseAnswer answer = await _route.AskAsync(id, keepsAlive: false, cancellationToken).InPlace();
+        LeaseAnswer answer = await deadline.Limit(_route.AskAsync(id, keepsAlive: false, cancellationToken), WriteOutcome.NotApplied).InPlace();
         if (answer.Verdict == LeaseVerdict.NotFound)
             return null;
         IReadOnlyList<ReadOnlyMemory<byte>> keys = [];
         if (withKeys)
         {
-            await _reader.BarrierAsync(cancellationToken).InPlace();
+            await deadline.Limit(_reader.BarrierAsync(cancellationToken)).InPlace();
             keys = _reader.Read(snapshot => snapshot.KeysOfLease(id));
         }
         return new LeaseStatus
@@ -135,6 +135,7 @@ internal sealed class StoreLeases : ILeases, IDisposable
     {
         _keeper.Pass();
         _route.Tick();
+        Gate.Pass();
     }
 
     // Waits for the expiries, so that they are visible when a test's call to advance the clock returns. The timer is set again each time, because a

@@ -14,44 +14,79 @@ internal sealed class WallClocks(ClockReading last, long offset)
     // A slow response gives only a loose upper bound, so it does not replace an earlier sample.
     private const long RoundTripMillisMax = 2000;
 
+    // Requests do not wait for a voter whose response could add less downtime than this.
+    private const long AgreementMillisMax = 250;
+
     // For each member, an upper bound of how far its wall clock is ahead of the local total time, and when the sample was requested.
     private readonly SortedDictionary<NodeId, (long Ahead, long AskedAt)> _samples = [];
 
     // Each member's first response in the term. Later ones are ignored, because this leader has measured the time since then itself.
     private readonly Dictionary<NodeId, long> _firstAhead = [];
 
+    // How far ahead each clock is according to the last reading in the log.
+    private Dictionary<NodeId, long> _loggedAhead =
+        last.WallClocks.DistinctBy(static clock => clock.Member).ToDictionary(one => one.Member, one => one.Millis - last.Time.Total + offset);
+
+    // The voters at the term's first poll. They alone decide the downtime, because a membership change says nothing about the time before the term.
+    private NodeId[] _initialVoters = [];
+
     public int Count => _samples.Count;
 
-    /// <summary>Records a wall clock that was read between two local total times.</summary>
-    public void Add(NodeId member, long wallMillis, long askedAt, long now)
+    /// <summary>Whether a voter is new, or its clock was set. Until that is logged, the next leader could take the difference for downtime.</summary>
+    public bool HasUnloggedChange { get; private set; }
+
+    /// <summary>Whether a quorum has responded in this term.</summary>
+    public bool HasQuorum => Responses >= Quorum;
+
+    /// <summary>Whether the voters that have not responded can no longer change <see cref="Downtime"/> much.</summary>
+    public bool IsDecided => Responses == _initialVoters.Length
+        || (Missed() is var missed && missed.Count >= Quorum && missed.Max() - Downtime <= AgreementMillisMax);
+
+    /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
+    public long Downtime => Math.Max(0, Missed().OrderDescending().ElementAtOrDefault(Quorum - 1));
+
+    private int Quorum => (_initialVoters.Length / 2) + 1;
+
+    private int Responses => _initialVoters.Count(_firstAhead.ContainsKey);
+
+    /// <summary>Records a wall clock that was read between two local total times, and drops the samples of former voters.</summary>
+    public void Add(NodeId member, long wallMillis, long askedAt, long now, NodeId[] voters)
     {
+        if (_initialVoters.Length == 0)
+            _initialVoters = voters;
         _firstAhead.TryAdd(member, wallMillis - now);
         if (!_samples.TryGetValue(member, out (long Ahead, long AskedAt) known) || (askedAt >= known.AskedAt && now - askedAt <= RoundTripMillisMax))
             _samples[member] = (wallMillis - askedAt, askedAt);
+        foreach (NodeId former in _samples.Keys.Except(voters).ToArray())
+            _samples.Remove(former);
+        HasUnloggedChange = _samples.Any(
+            sample => !_loggedAhead.TryGetValue(sample.Key, out long logged) || Math.Abs(sample.Value.Ahead - logged) > RoundTripMillisMax);
     }
 
     /// <summary>Drops the samples when polling stops, because the clocks may be set before they are needed again.</summary>
     public void Clear() => _samples.Clear();
 
-    /// <summary>An upper bound of each sampled wall clock at a local total time.</summary>
-    public List<(NodeId Member, long Millis)> At(long now) => [.. _samples.Select(sample => (sample.Key, Math.Max(0, now + sample.Value.Ahead)))];
-
-    /// <summary>How many of the voters have responded in this term.</summary>
-    public int Responses(NodeId[] voters) => voters.Count(_firstAhead.ContainsKey);
-
-    /// <summary>The time that the cluster's clock has missed, according to at least a quorum of the voters.</summary>
-    public long Downtime(NodeId[] voters)
+    /// <summary>Returns an upper bound of each sampled wall clock at a local total time, for a log entry.</summary>
+    public List<(NodeId Member, long Millis)> TakeReadings(long now)
     {
-        int quorum = (voters.Length / 2) + 1;
-        // For a voter without a stored reading, use the highest stored one. Among a quorum's readings, the highest is not behind a correct clock.
-        long? fallback = last.WallClocks.Count >= quorum ? last.WallClocks.Max(static clock => clock.Millis) : null;
-        List<long> missed = [];
-        foreach (NodeId voter in voters)
-        {
-            long? then = last.WallClocks.Where(clock => clock.Member == voter).Select(static clock => (long?)clock.Millis).FirstOrDefault(fallback);
-            if (then is not null && _firstAhead.TryGetValue(voter, out long ahead))
-                missed.Add(last.Time.Total + (ahead - then.Value) - offset);
-        }
-        return Math.Max(0, missed.OrderDescending().ElementAtOrDefault(quorum - 1));
+        (_loggedAhead, HasUnloggedChange) = (_samples.ToDictionary(static sample => sample.Key, static sample => sample.Value.Ahead), false);
+        return [.. _samples.Select(sample => (sample.Key, Math.Max(0, now + sample.Value.Ahead)))];
     }
+
+    // The downtime that each voter reports.
+    private List<long> Missed()
+    {
+        NodeId[] responded = [.. _initialVoters.Where(_firstAhead.ContainsKey)];
+        List<long> missed = [.. last.WallClocks.Where(clock => responded.Contains(clock.Member)).Select(clock => Since(clock.Member, clock.Millis))];
+        if (missed.Count == 0 || last.WallClocks.Count < Quorum)
+            return missed;
+        // A voter without a stored reading is compared with the highest stored one. That comparison includes the constant errors of both clocks, so
+        // it may only confirm downtime that another voter has measured on its own clock.
+        (long highest, long measured) = (last.WallClocks.Max(static clock => clock.Millis), missed.Max());
+        foreach (NodeId voter in responded.Except(last.WallClocks.Select(static clock => clock.Member)))
+            missed.Add(Math.Min(measured, Since(voter, highest)));
+        return missed;
+    }
+
+    private long Since(NodeId voter, long wallMillis) => last.Time.Total + (_firstAhead[voter] - wallMillis) - offset;
 }

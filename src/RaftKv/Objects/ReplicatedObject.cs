@@ -68,11 +68,13 @@ public sealed class ReplicatedObject<TState> : IDisposable
     {
         ArgumentNullException.ThrowIfNull(query);
         cancellationToken.ThrowIfCancellationRequested();
+        long start = serializable ? 0 : _host.Node.Time.GetTimestamp();
         if (!serializable)
             await _host.Node.ReadBarrierAsync(cancellationToken).InPlace();
         ObjectCall<TState, TResult> call = new(query, static (read, state) => ((Func<TState, TResult>)read!)(state), _host.Waiting)
         {
             Revision = serializable ? 0 : Math.Max(1, _host.Signal.Revision),
+            Since = start,
         };
         call.Observe(cancellationToken);
         _runner.Query(call);

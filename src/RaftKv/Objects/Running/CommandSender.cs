@@ -125,17 +125,20 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
             return [.. _sent.Values.Where(static sent => !sent.Key.IsEmpty).Select(static sent => (sent.Id, sent.Key))];
     }
 
-    /// <summary>Fails the calls that have timed out. A write in flight has its own deadline.</summary>
+    /// <summary>Fails the calls that have timed out.</summary>
     /// <param name="reason">Creates the error for calls that were never sent.</param>
     public void Expire(Func<RaftKvException> reason)
     {
         List<ObjectCall<TState>> unsent = [];
         long[] unapplied;
+        ObjectCall<TState>[] overdue;
         lock (_lock)
         {
             while (_queued.TryPeek(out ObjectCall<TState>? call) && IsLate(call.Since))
                 unsent.Add(Count(_queued.Dequeue(), -1));
             _applying?.WrittenAt = host.Node.Time.GetTimestamp();
+            _applying?.Calls.ForEach(call => call.Since = host.Node.Time.GetTimestamp());
+            overdue = [.. _sent.Values.SelectMany(static sent => sent.Calls).Where(IsOverdue)];
             unapplied = [.. _sent.Where(sent => sent.Value.WrittenAt is { } at && IsLate(at)).Select(static sent => sent.Key)];
         }
         unsent.ForEach(call => call.End(reason()));
@@ -143,6 +146,11 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         {
             string message = $"The command is stored, but this replica of '{keys.Name}' did not learn in time whether it succeeded.";
             Fail(id, new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
+        }
+        foreach (ObjectCall<TState> call in overdue)
+        {
+            string message = $"The deadline passed; the command for '{keys.Name}' may still take effect.";
+            call.End(new RaftKvException(message, WriteOutcome.Unknown) { Error = RaftKvError.Timeout });
         }
     }
 
@@ -182,7 +190,16 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     private async Task SendAsync()
     {
         while (TakeNext() is { } sent)
+        {
             await WriteAsync(sent).InPlace();
+            // Calls that have already waited stay in the queue while there is no leader, so that they time out as not applied.
+            while (HasCalls && host.Node is { Leader: null, Status.StopReason: null })
+            {
+                Task waited = await Task.WhenAny(host.Node.WaitForLeaderAsync()).InPlace();
+                if (waited.Exception?.InnerException is not RaftKvException { Error: RaftKvError.NoLeader })
+                    break;
+            }
+        }
     }
 
     private async ValueTask WriteAsync(Sent sent)
@@ -312,6 +329,10 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     }
 
     private bool IsLate(long since) => host.Node.Time.GetElapsedTime(since) > host.RequestTimeout;
+
+    // The margin lets a write that was sent at once report its own failure, whose outcome may be more precise.
+    private bool IsOverdue(ObjectCall<TState> call) =>
+        call is { Command: not null, IsOver: false } && host.Node.Time.GetElapsedTime(call.Since) > host.RequestTimeout * 1.05;
 
     private RaftKvException Busy() =>
         new($"Too many commands wait for the object '{keys.Name}'; try again.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };

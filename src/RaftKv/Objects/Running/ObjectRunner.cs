@@ -86,7 +86,8 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         bool isServing = _closedBy is null && _fault is null && _host.Node.Status is { StopReason: null, IsRebuilding: false };
         if (query.Revision == 0 && isServing && Replica.TryQuery(query, CallerPatience))
             return;
-        query.Since = _host.Node.Time.GetTimestamp();
+        if (query.Since == 0)
+            query.Since = _host.Node.Time.GetTimestamp();
         Enqueue(query);
     }
 

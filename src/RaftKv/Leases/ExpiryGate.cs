@@ -1,0 +1,140 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Raft;
+using RaftKv.Transactions;
+
+namespace RaftKv.Leases;
+
+/// <summary>
+/// Makes requests wait until the leader has deleted the keys that expired during an outage. The gate closes whenever an outage may have happened: at
+/// the start, while no leader is known, in each new term, and after a pause of this process. See OutageTests.
+/// </summary>
+internal sealed class ExpiryGate(OpeningNode node, StoreReader reader, LeaseRoute route)
+{
+    // A longer gap between two passes means that the process was paused. Its view of the leader is then outdated.
+    private static readonly TimeSpan PauseMin = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private Task? _attempt;
+    private long _passedAt = node.Time.GetTimestamp();
+    private long _pauses;
+    private volatile Period? _confirmed;
+    private volatile bool _hasLocalReadWaited;
+
+    /// <summary>Whether a request that begins now need not wait.</summary>
+    public bool IsOpen => !WasPaused && _confirmed is { } confirmed && confirmed.Pauses == Volatile.Read(ref _pauses)
+        && node.Status.Raft is var raft && raft.Leader != NodeId.None && raft.Term == confirmed.Term;
+
+    private bool WasPaused => node.Time.GetElapsedTime(Volatile.Read(ref _passedAt)) > PauseMin;
+
+    /// <summary>Notes that the process is running. Called several times a second.</summary>
+    public void Pass()
+    {
+        if (WasPaused)
+            Interlocked.Increment(ref _pauses);
+        Volatile.Write(ref _passedAt, node.Time.GetTimestamp());
+    }
+
+    /// <summary>Makes a command wait if its result or effect can depend on an expired key.</summary>
+    public ValueTask DelayAsync(StoreCommand command, CancellationToken cancellationToken) =>
+        Reads(command) && !IsOpen ? WaitAsync(node.CallTimeout.Begin(), cancellationToken) : ValueTask.CompletedTask;
+
+    /// <summary>Prepares a linearizable read while the gate is closed.</summary>
+    public async ValueTask ReadBarrierAsync(CancellationToken cancellationToken)
+    {
+        CallDeadline deadline = node.CallTimeout.Begin();
+        // The read needs a barrier of its own, because the shared attempt may have begun before the call.
+        await node.ReadBarrierAsync(cancellationToken).InPlace();
+        await WaitAsync(deadline, cancellationToken).InPlace();
+    }
+
+    /// <summary>Prepares a serializable read. It must work without a quorum, so it waits only on a sole voter, and only for one attempt.</summary>
+    public async ValueTask WaitIfAloneAsync(CancellationToken cancellationToken)
+    {
+        await node.UntilOpenAsync(cancellationToken).InPlace();
+        if (IsAlone() && HasExpiringKeys())
+            await Task.WhenAny(Join(out _)).WaitAsync(cancellationToken).InPlace();
+        _hasLocalReadWaited = true;
+    }
+
+    /// <summary>Whether a serializable read must call <see cref="WaitIfAloneAsync"/>.</summary>
+    public bool DelaysLocalRead() => !node.IsOpen || (_confirmed is null && !_hasLocalReadWaited && IsAlone());
+
+    private async ValueTask WaitAsync(CallDeadline deadline, CancellationToken cancellationToken)
+    {
+        if (IsOpen)
+            return;
+        Task attempt = Join(out bool isOwn);
+        if (!isOwn)
+        {
+            // An earlier attempt may fail while this call has time left, or may predate the outage. The next attempt decides in those cases.
+            await deadline.Limit(new ValueTask(Task.WhenAny(attempt).WaitAsync(cancellationToken))).InPlace();
+            if (IsOpen)
+                return;
+            attempt = Join(out _);
+        }
+        await deadline.Limit(new ValueTask(attempt.WaitAsync(cancellationToken))).InPlace();
+    }
+
+    private static bool Reads(StoreCommand command) => command switch
+    {
+        PutCommand put => Reads(put.Operation),
+        OperationCommand run => run.Operation is not PutOperation single || Reads(single),
+        _ => false,
+    };
+
+    private static bool Reads(PutOperation put) => put.ReturnPrevious || put.KeepsValue || put.KeepsLease;
+
+    private bool IsAlone() => node.Status is var status && status.Raft.Configuration.Voters is [var voter] && voter == status.NodeId;
+
+    private bool HasExpiringKeys() => reader.Read(static view => view.ListBlobs(BlobNames.ExpiryLeases.Span, default, 1).Count > 0);
+
+    // Concurrent requests share one attempt.
+    private Task Join(out bool isOwn)
+    {
+        TaskCompletionSource attempt = new();
+        lock (_lock)
+        {
+            isOwn = _attempt is not { IsCompleted: false };
+            if (!isOwn)
+                return _attempt!;
+            _attempt = attempt.Task;
+        }
+        _ = AttemptAsync().ContinueWith(
+            ended =>
+            {
+                attempt.SetFromTask(ended);
+                // Mark the exception as observed, because every caller may have been canceled.
+                return attempt.Task.Exception;
+            },
+            default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        return attempt.Task;
+    }
+
+    private async Task AttemptAsync()
+    {
+        CallDeadline deadline = node.CallTimeout.Begin();
+        await reader.BarrierAsync(CancellationToken.None).InPlace();
+        Pass();
+        Period period = new(node.Status.Raft.Term, Volatile.Read(ref _pauses));
+        try
+        {
+            // The leader delays its response for the reserved ID ExpiryLeaseIds.First until the expired keys are deleted.
+            if (HasExpiringKeys())
+            {
+                await deadline.Limit(route.AskAsync(ExpiryLeaseIds.First, keepsAlive: false, default), WriteOutcome.NotApplied).InPlace();
+                await deadline.Limit(reader.BarrierAsync(CancellationToken.None)).InPlace();
+            }
+        }
+        catch (RaftKvException failed) when (failed.Outcome != WriteOutcome.NotApplied)
+        {
+            string message = $"The leader did not confirm that expired keys are deleted ({failed.Error}); nothing was changed. Try again.";
+            throw new RaftKvException(message, WriteOutcome.NotApplied, failed.LeaderHint, failed) { Error = failed.Error };
+        }
+        _confirmed = period;
+    }
+
+    // A time without a leader change or a pause.
+    private sealed record Period(Term Term, long Pauses);
+}
