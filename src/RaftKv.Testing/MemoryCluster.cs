@@ -116,6 +116,8 @@ public sealed class MemoryCluster : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         Heal();
+        // Finish the members' last writes while all of them run. A write that outlasts the quorum would delay its member's stop.
+        await Task.WhenAll(_stores.OfType<KeyValueStore>().Select(static store => store.SnapshotObjectsAsync())).ConfigureAwait(false);
         await Task.WhenAll(_stores.OfType<KeyValueStore>().Select(static store => store.DisposeAsync().AsTask())).ConfigureAwait(false);
     }
 

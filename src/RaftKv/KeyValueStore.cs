@@ -623,6 +623,9 @@ public sealed class KeyValueStore : IKeyValueStore, IAsyncDisposable
     /// <inheritdoc cref="RaftNode.EndGrace"/>
     internal void EndGrace() => _node.Member?.EndGrace();
 
+    /// <inheritdoc cref="StoreParts.SnapshotObjectsAsync"/>
+    internal Task SnapshotObjectsAsync() => _parts.SnapshotObjectsAsync();
+
     private ValueTask FreshenAsync(ReadOptions read, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();

@@ -179,11 +179,14 @@ internal sealed class StoreParts
             await deadline.Limit(Records.ChangeAsync([declaration], cancellationToken), WriteOutcome.Unknown).InPlace();
     }
 
+    /// <inheritdoc cref="ObjectHub.SnapshotBeforeStopAsync"/>
+    public Task SnapshotObjectsAsync() => Objects.SnapshotBeforeStopAsync(_options.StopTimeout / 4);
+
     /// <inheritdoc cref="KeyValueStore.DisposeAsync"/>
     public async Task CloseAsync()
     {
         Interlocked.CompareExchange(ref _closingSince, Math.Max(1, _options.MemberTime.GetTimestamp()), 0);
-        await Leases.SaveTimesAsync(_options.StopTimeout / 4).InPlace();
+        await Task.WhenAll(SnapshotObjectsAsync(), Leases.SaveTimesAsync(_options.StopTimeout / 4)).InPlace();
         await (Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups)).InPlace();
     }
 

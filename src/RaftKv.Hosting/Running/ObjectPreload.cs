@@ -16,5 +16,5 @@ internal sealed class ObjectPreload<TState>(Func<ReplicatedObject<TState>> open)
     }
 
     // The object is not closed here. It closes with its store, after all services that may use it have stopped.
-    public Task StopAsync(CancellationToken cancellationToken) => _replica?.SnapshotIfLastAsync(cancellationToken) ?? Task.CompletedTask;
+    public Task StopAsync(CancellationToken cancellationToken) => _replica?.SnapshotBeforeStopAsync(cancellationToken) ?? Task.CompletedTask;
 }

@@ -122,10 +122,11 @@ public sealed class ReplicatedObject<TState> : IDisposable
         _runner.Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken);
 
     /// <summary>Closes this replica. Closing the store does so too. The object's data stays in the store.</summary>
+    /// <remarks>If commands are still newer than the snapshot when the store closes, the store replays them once to store a snapshot.</remarks>
     public void Dispose() => _runner.Dispose();
 
-    /// <summary>Stores a snapshot if this is the last replica of its build, so that the next build need not know this build's commands.</summary>
-    internal Task SnapshotIfLastAsync(CancellationToken cancellationToken) => _runner.SnapshotIfLastAsync(cancellationToken);
+    /// <inheritdoc cref="IObjectRunner.SnapshotBeforeStopAsync"/>
+    internal Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _runner.SnapshotBeforeStopAsync(cancellationToken);
 
     private static bool ApplyWithoutResult(object? command, TState state)
     {

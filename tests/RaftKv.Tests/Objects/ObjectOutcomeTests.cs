@@ -111,7 +111,7 @@ public sealed class ObjectOutcomeTests
         world.Run(ReadAsync(old));
         world.Run(PostAsync(canary, 2));
 
-        Run(world, canary.SnapshotIfLastAsync(default));
+        Run(world, canary.SnapshotBeforeStopAsync(default));
 
         Stream log = world.Run(new ValueTask<Stream>(world.Store(world.Cluster.Nodes[0]).ReplicatedObjects.ReadLogAsync("journal")));
         Assert.Equal(0, JsonDocument.Parse(log).RootElement.GetArrayLength());

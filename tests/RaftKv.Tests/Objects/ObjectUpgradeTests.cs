@@ -222,7 +222,7 @@ public sealed partial class ObjectUpgradeTests
         using (ReplicatedObject<Shop2> newer = Open<Shop2, Json2>(0))
         {
             Run(newer.ExecuteAsync(new Sell2(2, "half")));
-            Run(newer.SnapshotIfLastAsync(default));
+            Run(newer.SnapshotBeforeStopAsync(default));
         }
 
         Assert.Equal(2, _world.Run(Open<Shop1, Json1>(0).QueryAsync(shop => shop.Sold)));

@@ -22,6 +22,11 @@ internal interface IObjectRunner
 
     ObjectFacts Describe();
 
+    /// <summary>
+    /// Has a snapshot stored before the application stops, so that the next build replays no commands. A failure is logged, and not thrown.
+    /// </summary>
+    Task SnapshotBeforeStopAsync(CancellationToken cancellationToken);
+
     /// <summary>Returns the name of a serialized command.</summary>
     string NameOf(ReadOnlySpan<byte> command);
 

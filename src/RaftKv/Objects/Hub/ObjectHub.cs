@@ -9,11 +9,15 @@ namespace RaftKv.Objects;
 /// </summary>
 internal sealed class ObjectHub
 {
+    // Further disposed objects get no snapshot when the store closes.
+    private const int DisposedMax = 1024;
+
     private static readonly TimeSpan TickInterval = TimeSpan.FromSeconds(1);
     private static readonly KeyRange AllObjects = KeyRange.Prefix(ObjectKeys.Root);
 
     private readonly Lock _lock = new();
     private readonly Dictionary<string, List<ParkedRunner>> _parked = [];
+    private readonly Dictionary<string, Func<CancellationToken, Task>> _disposed = [];
     private volatile IObjectRunner[] _all = [];
     private volatile IObjectRunner[] _active = [];
     private ITimer? _timer;
@@ -44,6 +48,7 @@ internal sealed class ObjectHub
         lock (_lock)
         {
             (_all, _active) = ([.. _all, runner], [.. _active, runner]);
+            _disposed.Remove(runner.Name);
             if (_timer is not null)
                 return;
             _timer = Host.Node.Time.CreateTimer(static self => ((ObjectHub)self!).Tick(), this, TickInterval, TickInterval);
@@ -63,6 +68,35 @@ internal sealed class ObjectHub
             _timer?.Dispose();
             _timer = null;
         }
+    }
+
+    /// <summary>Notes an object that was disposed with commands after its snapshot. Disposal is synchronous, so it cannot store one.</summary>
+    /// <param name="name">The object's name.</param>
+    /// <param name="snapshot">Opens the object again and stores a snapshot, if that is still needed when the store closes.</param>
+    public void NoteDisposed(string name, Func<CancellationToken, Task> snapshot)
+    {
+        lock (_lock)
+        {
+            if (_disposed.Count < DisposedMax && !_all.Any(runner => runner.Name == name))
+                _disposed[name] = snapshot;
+        }
+    }
+
+    /// <summary>Has a snapshot stored for each object with new commands, before the store closes.</summary>
+    public async Task SnapshotBeforeStopAsync(TimeSpan timeout)
+    {
+        List<Func<CancellationToken, Task>> snapshots;
+        lock (_lock)
+        {
+            snapshots = [.. _disposed.Values];
+            _disposed.Clear();
+            foreach (IObjectRunner runner in _all)
+                snapshots.Add(runner.SnapshotBeforeStopAsync);
+        }
+        if (snapshots.Count == 0 || timeout <= TimeSpan.Zero || Host.Node.Status.StopReason is not null)
+            return;
+        using CancellationTokenSource late = new(timeout, Host.Node.Time);
+        await Task.WhenAll(snapshots.Select(snapshot => snapshot(late.Token))).InPlace();
     }
 
     /// <summary>Parks a replica, so that it is woken only for changes to its own keys.</summary>

@@ -239,7 +239,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
             // The snapshot of a checkpoint replaces the commands before it.
-            using ReserveScope? reserve = entry is { IsCheckpoint: true, Follows: > ObjectEntry.HashRequest } ? new(ReserveUse.Step) : null;
+            using ReserveScope? reserve =
+                entry is { IsCheckpoint: true, Follows: > ObjectEntry.HashRequest or ObjectEntry.SnapshotRequest } ? new(ReserveUse.Step) : null;
             Compare isNew = Compare.Version(KeyRange.Single(key)).Equal(0);
             Transaction guarded = value.Length > host.PayloadBytesMax - GuardBytesMax
                 ? Transaction.When(isNew)

@@ -68,6 +68,9 @@ internal sealed class ObjectReplica<TState>
     /// <inheritdoc cref="ReplicatedObject{TState}.Warning"/>
     public string? Warning => _warnings.First;
 
+    /// <summary>Whether no warning rules out a snapshot by this replica. Thread-safe.</summary>
+    public bool MaySnapshot => !_warnings.BlocksSnapshots && !_warnings.Has(WarningKind.Hung);
+
     /// <summary>The store's restart count when the state was loaded.</summary>
     public long LoadedAt => Volatile.Read(ref _loadedAt);
 
@@ -114,7 +117,7 @@ internal sealed class ObjectReplica<TState>
             _outcomes.Forget(covering.Revision);
             FinishHeld();
         }
-        Roster.StalledAt = 0;
+        Roster.StalledAt = Snapshots.Replay.Awaited;
         return hasChanged;
     }
 
@@ -129,7 +132,7 @@ internal sealed class ObjectReplica<TState>
     {
         if (!_isFrozen)
             _outcomes.Maintain(Applied, Snapshots.LastCheckpoint);
-        Upgrades.Maintain(_version, Rehearse);
+        Upgrades.Maintain(_version, Rehearse, Snapshots.ConfirmReplay(Applied));
         if (Upgrades.HasJoined)
             Snapshots.Maintain();
     }

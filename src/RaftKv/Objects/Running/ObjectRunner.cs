@@ -20,6 +20,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     private readonly ObjectHost _host;
     private readonly ObjectHub _hub;
+    private readonly ObjectKeys _keys;
     private readonly ObjectCodec<TState> _codec;
     private readonly ObjectReader _reader;
     private readonly BackgroundJob _withdrawing;
@@ -53,7 +54,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     public ObjectRunner(ObjectHub hub, ObjectKeys keys, ObjectCodec<TState> codec)
     {
-        (_hub, _host, _codec, _name, _step) = (hub, hub.Host, codec, keys.Name, Step);
+        (_hub, _host, _keys, _codec, _name, _step) = (hub, hub.Host, keys, codec, keys.Name, Step);
         _reader = new ObjectReader(_host.Reader, keys);
         _change = new TaskCompletionSource(_host.Waiting);
         _withdrawing = new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero);
@@ -93,8 +94,14 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     public void Dispose()
     {
-        if (Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
-            new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.WithdrawAsync);
+        bool leavesCommands = Fault is null && Replica.MaySnapshot && Replica.Snapshots.HasNewCommands;
+        if (!Close(new RaftKvException($"The object '{_name}' was closed.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped }))
+            return;
+        new BackgroundJob(_host, _name, "delete this replica's declaration", TimeSpan.Zero).Start(Replica.Roster.WithdrawAsync);
+        // The function must not capture this replica, or it would keep the state in memory.
+        (ObjectHub hub, ObjectKeys keys, ObjectCodec<TState> codec) = (_hub, _keys, _codec);
+        if (leavesCommands)
+            hub.NoteDisposed(_name, token => SnapshotBeforeStopAsync(hub.Host, keys, () => new ObjectRunner<TState>(hub, keys, codec), token));
     }
 
     // Runs on the timer's thread, so that calls time out even while an Apply hangs.
@@ -109,23 +116,9 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         Wake();
     }
 
-    /// <inheritdoc cref="ReplicatedObject{TState}.SnapshotIfLastAsync"/>
-    public async Task SnapshotIfLastAsync(CancellationToken cancellationToken)
-    {
-        if (!Replica.IsLoaded || !Replica.Snapshots.HasNewCommands || Replica.Warning is not null || _host.Node.Status.Raft.Leader == default
-            || !Replica.Roster.IsLastOfBuild())
-        {
-            return;
-        }
-        try
-        {
-            await Replica.Snapshots.SnapshotAsync(ObjectEntry.AnyCheckpoint, cancellationToken).ConfigureAwait(false);
-        }
-        catch (Exception failure) when (failure is RaftKvException or InvalidOperationException or OperationCanceledException)
-        {
-            ObjectLog.Warned(_host.Logger, $"The object '{_name}' stored no snapshot before it stopped, so its commands are kept.", failure);
-        }
-    }
+    public Task SnapshotBeforeStopAsync(CancellationToken cancellationToken) => _closedBy is null && Fault is null && Replica.MaySnapshot
+        ? SnapshotBeforeStopAsync(_host, _keys, () => this, cancellationToken)
+        : Task.CompletedTask;
 
     public ObjectFacts Describe() => Replica.Describe(_storedHeader) with { Fault = Fault?.Message };
 
@@ -140,6 +133,20 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
         call.Observe(cancellationToken);
         Query(call);
         return call.Task;
+    }
+
+    private static async Task SnapshotBeforeStopAsync(ObjectHost host, ObjectKeys keys, Func<ObjectRunner<TState>> open, CancellationToken token)
+    {
+        try
+        {
+            if (host.Node is { Leader: not null, Status.StopReason: null } && new ObjectReader(host.Reader, keys).HasCommandsToReplay())
+                await open().Replica.Snapshots.CoverCommandsAsync(token).InPlace();
+        }
+        catch (Exception failure)
+        {
+            // No failure of the object or its serializer may keep the store from closing.
+            ObjectLog.Warned(host.Logger, $"The object '{keys.Name}' stored no snapshot before it stopped, so its commands are kept.", failure);
+        }
     }
 
     private void Enqueue(ObjectCall<TState> query)

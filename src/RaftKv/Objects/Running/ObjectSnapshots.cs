@@ -18,6 +18,7 @@ internal sealed class ObjectSnapshots<TState>(
     private readonly BackgroundJob _storing = new(host, keys.Name, "store a snapshot", TimeSpan.FromSeconds(1), wake);
     private readonly BackgroundJob _comparing = new(host, keys.Name, "compare the states of its replicas", TimeSpan.FromSeconds(5));
     private readonly StateComparison _comparison = new(host.Node.Time);
+    private readonly SnapshotPreference _preference = new(host, roster);
     private readonly BackgroundJob _deleting = new(host, keys.Name, "delete old commands or chunks", TimeSpan.Zero);
 
     // This replica's state hashes at the checkpoints whose snapshots are not stored yet.
@@ -27,9 +28,18 @@ internal sealed class ObjectSnapshots<TState>(
     private readonly ConcurrentDictionary<ObjectCall<TState>, (long Revision, string Reason)> _delegated = new();
     private Checkpoint? _replaced;
     private bool _hasSent;
+    private long _checkpointBytes;
+
+    // When the replica applied the first checkpoint after the newest snapshot.
+    private long _unstoredSince;
+
+    // The revision of the last command before this replica's last request for a snapshot.
+    private long _requested;
 
     // When the last check for chunks of failed snapshots ran, and the revision of the newest such chunk then. Null if no check is pending.
     private (long Since, long Newest)? _strays;
+
+    public ReplayConfirmation Replay { get; } = new(host, roster);
 
     /// <summary>The newest snapshot that this replica has seen.</summary>
     public SnapshotHeader? Header { get; private set; }
@@ -48,10 +58,51 @@ internal sealed class ObjectSnapshots<TState>(
     // A comparison is useful only if there are other replicas, and this one can store the resulting snapshot.
     private TimeSpan UntilComparison => roster.Current.Others.Length == 0 || warnings.BlocksSnapshots ? TimeSpan.MaxValue : _comparison.UntilDue;
 
-    /// <summary>Writes a checkpoint, and completes when its snapshot is stored. Thread-safe.</summary>
+    // Whether any replica is likely to be able to store this state.
+    private bool IsStorable => !warnings.Has(WarningKind.Serialization) && host.RoomBytes > (Header?.Length ?? 0)
+        && (state.Dropped.Count == 0 || roster.Current.Others.Any(static other => other.ExtraMember is not null));
+
+    // Whether a checkpoint has produced no snapshot for a long time. The preferred replica may be unable to store one.
+    private bool HasFailedCheckpoint =>
+        LastCheckpoint > (Header?.Revision ?? 0) && host.Node.Time.GetElapsedTime(Volatile.Read(ref _unstoredSince)) > host.RequestTimeout;
+
+    /// <summary>Completes when a snapshot is stored, by the preferred replica or else by this one. Thread-safe.</summary>
     /// <param name="follows">See <see cref="ObjectEntry.Follows"/>.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    public Task SnapshotAsync(long follows, CancellationToken cancellationToken)
+    public async Task SnapshotAsync(long follows, CancellationToken cancellationToken)
+    {
+        // An automatic snapshot starts from a current state. For a call, the request's entry first brings this replica up to date.
+        if (!HasFailedCheckpoint && !warnings.BlocksSnapshots
+            && (follows == ObjectEntry.AnyCheckpoint ? _preference.HasCandidates : _preference.PrefersOther))
+        {
+            await WriteAsync(ObjectEntry.SnapshotRequest, cancellationToken).InPlace();
+            if (HasNewCommands && _preference.PrefersOther
+                && await _preference.WaitForSnapshotAsync(Volatile.Read(ref _requested), cancellationToken).InPlace())
+            {
+                return;
+            }
+        }
+        await WriteAsync(follows, cancellationToken).InPlace();
+    }
+
+    /// <summary>Completes when a snapshot includes all commands so far. Thread-safe.</summary>
+    /// <remarks>Replicas that stop together share one snapshot. Otherwise the slowest would still be writing when the quorum ends.</remarks>
+    public async Task CoverCommandsAsync(CancellationToken cancellationToken)
+    {
+        await WriteAsync(ObjectEntry.SnapshotRequest, cancellationToken).InPlace();
+        (long command, long checkpoint) = (Volatile.Read(ref _requested), LastCheckpoint);
+        if (HasFailedCheckpoint || (command > checkpoint && !_preference.PrefersOther && roster.FindBetterInformed() is null))
+            await WriteAsync(checkpoint, cancellationToken).InPlace();
+        if (!await _preference.WaitForSnapshotAsync(command, cancellationToken).InPlace())
+            await WriteAsync(ObjectEntry.AnyCheckpoint, cancellationToken).InPlace();
+    }
+
+    /// <inheritdoc cref="ReplayConfirmation.Advance"/>
+    public bool ConfirmReplay(long applied) => Replay.Advance(
+        applied, _schedule.LastCommand, Header?.Revision ?? 0, !IsStorable ? null : LastCheckpoint > Replay.Awaited ? _checkpointBytes : 0);
+
+    // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
+    private Task WriteAsync(long follows, CancellationToken cancellationToken)
     {
         ObjectCall<TState, bool> call = new(null, static (_, _) => true, host.Waiting) { Revision = follows };
         call.Observe(cancellationToken);
@@ -82,6 +133,7 @@ internal sealed class ObjectSnapshots<TState>(
         if (_hasSent)
             _writer.NoteOwnEntry();
         _schedule.NoteCommands(entry);
+        _preference.NoteCommands(entry.ModRevision, keys.IdOf(entry.Key.Span));
         _comparison.NoteCommands(entry.ModRevision);
     }
 
@@ -121,10 +173,14 @@ internal sealed class ObjectSnapshots<TState>(
     public Action<long>? Apply(ObjectEntry entry, long count, ObjectCall<TState>? call, bool isLoading)
     {
         KeyValue pair = entry.Source!;
-        if (entry.Follows <= ObjectEntry.HashRequest && !isLoading)
+        if (entry.Follows == ObjectEntry.SnapshotRequest)
+            ApplyRequest(isOwn: call is not null);
+        else if (entry.Follows <= ObjectEntry.HashRequest && !isLoading)
             _comparison.Apply(entry, () => codec.WriteState(state.Value));
         if (entry.Follows != ObjectEntry.AnyCheckpoint && entry.Follows != LastCheckpoint)
             return call is null ? null : _ => call.Complete();
+        if (LastCheckpoint == (Header?.Revision ?? 0))
+            Volatile.Write(ref _unstoredSince, host.Node.Time.GetTimestamp());
         (LastCheckpoint, _hasSent, _comparison.Differs) = (pair.ModRevision, false, false);
         _schedule.NoteCheckpoint();
         _strays ??= (host.Node.Time.GetTimestamp(), 0);
@@ -135,6 +191,7 @@ internal sealed class ObjectSnapshots<TState>(
             return call is null ? null : _ => call.End(new InvalidOperationException(warning, failure));
         }
         warnings.Set(WarningKind.Serialization, null);
+        _checkpointBytes = bytes.Length;
         _checkpoints.Add(new Checkpoint(pair.ModRevision, bytes.Hash, compare));
         _checkpoints.RemoveRange(0, Math.Max(0, _checkpoints.Count - CheckpointsMax));
         if (call is null)
@@ -159,6 +216,7 @@ internal sealed class ObjectSnapshots<TState>(
     /// <summary>Writes a checkpoint, or deletes old entries and chunks, if that is due.</summary>
     public void Maintain()
     {
+        _preference.NoteSnapshot(Header?.Revision ?? 0);
         bool leads = host.Node.Status.Raft.Role == Role.Leader;
         bool isDue = (_hasSent && _schedule.IsLogLong(host.RoomBytes)) || _schedule.UntilSnapshot(leads) <= TimeSpan.Zero
             || (!warnings.BlocksSnapshots && (_comparison.Differs || IsAwaited(roster.Current.StalledAt)))
@@ -193,15 +251,23 @@ internal sealed class ObjectSnapshots<TState>(
         }
     }
 
+    private void ApplyRequest(bool isOwn)
+    {
+        if (isOwn)
+            Volatile.Write(ref _requested, _schedule.LastCommand);
+        else if (_schedule.LastCommand > LastCheckpoint && !warnings.BlocksSnapshots && !_preference.PrefersOther)
+            _schedule.Request();
+    }
+
     // Whether a stalled replica still needs a snapshot. A checkpoint is not enough, because its writer may be slow or have stopped.
     private bool IsAwaited(long stalledAt) =>
         stalledAt > (Header?.Revision ?? 0) && stalledAt <= _schedule.LastCommand && stalledAt > (_reader.ReadHeader()?.Revision ?? 0);
 
     private async Task CompareAsync()
     {
-        await SnapshotAsync(ObjectEntry.HashRequest, default).InPlace();
+        await WriteAsync(ObjectEntry.HashRequest, default).InPlace();
         if (_comparison.Hash is { } hash)
-            await SnapshotAsync(hash, default).InPlace();
+            await WriteAsync(hash, default).InPlace();
     }
 
     // If no chunk was added for a whole request timeout, the writer is assumed to have stopped.
@@ -267,10 +333,11 @@ internal sealed class ObjectSnapshots<TState>(
 
     private void Blame(SnapshotHeader header, StateDifference difference)
     {
-        // Warn only if this replica was declared as running before the snapshot. Until then it serves no calls, and an older build may legitimately
-        // have reset properties that it lacks.
+        // Until this replica is declared as running, it serves no calls, and an older build may legitimately reset properties that it lacks.
         if (roster.Current.Own is { StalledAt: 0 } declared && declared.StoredAt <= header.StoredAt)
             warnings.Diverge($"another replica had another state at revision {header.Revision}, in {difference.Path}, which this one has taken over");
+        else if (Replay.ExpectsEqualState)
+            warnings.Diverge($"replaying the stored commands changed {difference.Path}, so this replica has adopted a running replica's state");
     }
 
     private sealed record Checkpoint(long Revision, ReadOnlyMemory<byte> Hash, Func<TState, StateDifference?> Compare);

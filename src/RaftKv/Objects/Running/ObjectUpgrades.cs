@@ -18,6 +18,7 @@ internal sealed class ObjectUpgrades<TState>(
     private volatile bool _hasTriedToDeclare;
     private volatile bool _hasTriedToMigrate;
     private bool? _isRehearsed;
+    private bool _isConfirmed;
 
     /// <summary>
     /// Whether the first attempts to declare the replica and to migrate have finished. Commands and linearizable queries wait until then.
@@ -25,7 +26,7 @@ internal sealed class ObjectUpgrades<TState>(
     /// <remarks>After a stall, they wait again until the declaration is updated, because it stops older builds from storing snapshots.</remarks>
     public bool HasJoined
     {
-        get => field && (roster.Current.Own is not { StalledAt: > 0 } || host.Proposer.RefusesPuts);
+        get => field && _isConfirmed && (roster.Current.Own is not { StalledAt: > 0 } || host.Proposer.RefusesPuts);
         private set;
     }
 
@@ -45,8 +46,16 @@ internal sealed class ObjectUpgrades<TState>(
 
     /// <param name="version">The version of the state.</param>
     /// <param name="rehearse">Runs the migrations up to a version without keeping the result; returns whether they succeeded.</param>
-    public void Maintain(int version, Func<int, bool> rehearse)
+    /// <param name="isConfirmed">Whether the <see cref="ReplayConfirmation"/> lets the replica proceed.</param>
+    public void Maintain(int version, Func<int, bool> rehearse, bool isConfirmed)
     {
+        _isConfirmed = isConfirmed;
+        if (!isConfirmed)
+        {
+            HasWork = true;
+            Declare();
+            return;
+        }
         // Read the flags first. If an attempt has finished, its effects are then visible to the reads below.
         (bool hasTriedToDeclare, bool hasTriedToMigrate) = (_hasTriedToDeclare, _hasTriedToMigrate);
         bool isDeclared = roster.IsDeclared;

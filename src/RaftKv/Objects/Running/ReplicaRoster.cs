@@ -40,12 +40,23 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     public bool RecordsFirst { get; set; }
 
     /// <summary>Whether the store has this replica's current declaration.</summary>
-    public bool IsDeclared => _current.Own?.StalledAt == StalledAt;
+    public bool IsDeclared => HasDeclared && _current.Own?.StalledAt == StalledAt;
 
     /// <summary>
     /// Whether another member's declaration has blocked an action since that member was last probed. Its replica may have stopped since.
     /// </summary>
     public bool IsInDoubt => _isInDoubt;
+
+    /// <summary>Whether this replica has stored a declaration, and has determined <see cref="ProtectsProperties"/>.</summary>
+    public bool HasDeclared { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
+    /// <summary>Whether the last attempt to store the declaration failed for a reason that may last, such as a full disk.</summary>
+    public bool IsRejected { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
+    /// <summary>
+    /// Whether this replica replaces one whose properties another build lacks. A snapshot by that build would drop their acknowledged values.
+    /// </summary>
+    public bool ProtectsProperties { get; private set; }
 
     /// <summary>Reads the declarations from this member's store.</summary>
     public RosterView Refresh()
@@ -71,6 +82,26 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     /// <exception cref="InvalidDataException">This build would misread the stored data.</exception>
     public async Task DeclareAsync()
     {
+        try
+        {
+            await StoreDeclarationAsync().InPlace();
+        }
+        catch (Exception failed)
+        {
+            IsRejected = failed is not RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout or RaftKvError.Busy };
+            throw;
+        }
+        await new ReadThread(_host.Node, default);
+        OtherReplica[] others = Refresh().Others;
+        Declaration[] ended = [.. others.Select(static other => other.Declared).Where(HasEnded)];
+        ProtectsProperties |= others.Any(
+            other => other.LacksMember && ended.Any(former => former.Schema?.FindMemberUnknownTo(other.Declared.Schema!) is not null));
+        (HasDeclared, IsRejected) = (true, false);
+        await DeleteAsync(ended).InPlace();
+    }
+
+    private async Task StoreDeclarationAsync()
+    {
         await ExtendSchemaAsync().InPlace();
         long member = _host.Node.Status.NodeId.Value;
         Declaration own = new()
@@ -80,8 +111,6 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
         };
         byte[] key = keys.Declaration(member, Replica);
         await _host.TransactAsync(Transaction.Always(Operation.Put(key, own.Write(key)))).InPlace();
-        await new ReadThread(_host.Node, default);
-        await DeleteAsync(Refresh().Others.Select(static other => other.Declared).Where(HasEnded)).InPlace();
     }
 
     /// <summary>Deletes this replica's declaration, so that it no longer blocks other replicas.</summary>
@@ -130,9 +159,9 @@ internal sealed class ReplicaRoster(ObjectHub hub, ObjectKeys keys, ObjectSchema
     public OtherReplica? FindFirstRecorder() =>
         RecordsFirst ? null : Array.Find(_current.Others, other => other.Declared.RecordsFirst && Holds(other, mustRespond: true));
 
-    /// <summary>Whether every other running replica has another schema or version, or has failed to apply a command.</summary>
-    public bool IsLastOfBuild() => !_current.Others.Any(other =>
-        other is { IsOtherBuild: false, Declared: { StalledAt: 0, RecordsFirst: false } } && Holds(other, mustRespond: true));
+    /// <summary>The other replicas that have a state, and are not known to be stopped or unreachable.</summary>
+    public IEnumerable<OtherReplica> FindRunning() =>
+        _current.Others.Where(other => other.Declared.StalledAt == 0 && Holds(other, mustRespond: true));
 
     public bool IsUnreachable(long member) =>
         member != _host.Node.Status.NodeId.Value && _host.Node.Status.Health?.Absent.Contains(new NodeId(member)) == true;

@@ -63,7 +63,7 @@ internal sealed class SnapshotSchedule(TimeProvider time, TimeSpan requestTimeou
         // Keep the pending truncations unless the revision went back. Otherwise a replica that reloads often would never delete entries.
         if (revision < _snapshot)
             _snapshots.Clear();
-        (_snapshot, _logBytes, _stateBytes, _lastCommand) = (0, 0, 0, 0);
+        (_snapshot, _logBytes, _stateBytes, _lastCommand, _isRequested) = (0, 0, 0, 0, false);
     }
 
     public void NoteCommands(KeyValue entry) => (_lastCommand, _logBytes) = (entry.ModRevision, _logBytes + entry.Value.Length + EntryBytes);

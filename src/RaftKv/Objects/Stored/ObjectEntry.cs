@@ -8,9 +8,13 @@ internal sealed class ObjectEntry
     /// <summary>A value of <see cref="Follows"/> for a checkpoint that takes effect regardless of the previous one.</summary>
     public const long AnyCheckpoint = -1;
 
-    /// <summary>A value of <see cref="Follows"/> for a hash request of a <see cref="StateComparison"/>. Lower values are hashes.</summary>
+    /// <summary>A value of <see cref="Follows"/> for a hash request of a <see cref="StateComparison"/>.</summary>
     /// <remarks>Earlier releases ignore requests and hashes, because they ignore every checkpoint that does not follow the last one.</remarks>
     public const long HashRequest = -2;
+
+    /// <summary>A value of <see cref="Follows"/> that asks the preferred replica for a snapshot. Lower values are hashes.</summary>
+    /// <remarks>Release d5c63cea takes it for a hash that differs from its own, which at most causes a snapshot.</remarks>
+    public const long SnapshotRequest = -3;
 
     /// <summary>The commands; none for a checkpoint or a migration.</summary>
     public required IReadOnlyList<ReadOnlyMemory<byte>> Commands { get; init; }

@@ -39,6 +39,10 @@ internal sealed class ObjectReader(StoreReader reader, ObjectKeys keys)
     public (ObjectEntry[] Entries, CommandPosition[] Failures) ReadLog() =>
         reader.Read(view => (EntriesAfter(view, Header(view)?.Revision ?? 0), Failures(view, keys.Failures, 0)));
 
+    /// <summary>Whether a starting replica would replay any command or migration.</summary>
+    public bool HasCommandsToReplay() =>
+        reader.Read(view => EntriesAfter(view, Header(view)?.Revision ?? 0)).Any(static entry => !entry.IsCheckpoint);
+
     /// <summary>The schema and the declarations, with the revision at which they were read.</summary>
     public (KeyValue? Schema, KeyValue[] Declarations, long Revision) ReadDeclarations() => reader.Read(view =>
         (Pairs(view, keys.Schema, RangeOptions.Default).FirstOrDefault(), Pairs(view, keys.Declarations, RangeOptions.Default), view.Revision));

@@ -10,6 +10,7 @@ namespace RaftKv.Tests.Objects.Upgrades;
 /// <summary>
 /// Three replicas run builds that disagree about a command and cannot be told apart. In each round one of them is paused, killed or closed among its
 /// calls, and stays so until the others have served theirs. Then the backups are restored, and another build opens them.
+/// At last, a build that changes the effect of every command replaces the replicas one by one.
 /// </summary>
 /// <remarks>
 /// Every result must agree with the final state. A healthy replica must serve every call, with one exception that no protocol avoids: a disputed
@@ -136,14 +137,49 @@ internal sealed class OutcomeStory : IDisposable
         foreach (Call call in _calls.Where(static call => call.IsHealthy))
             CheckService(call, final);
         CheckRestores(final);
+        CheckRollout();
     }
 
-    private void Start(SimulatedNode node)
+    private void CheckRollout()
+    {
+        Member[] members = [.. _members.Values.OrderBy(_ => _random.Next(1000))];
+        Member sender = members[_random.Next(members.Length)];
+        Post(sender);
+        int[] acknowledged = Await(_cluster, ReadAsync(sender.Replica));
+        foreach (Member old in members)
+        {
+            if (_random.Chance(0.3))
+                Await(old.Replica.SnapshotBeforeStopAsync(default));
+            Kill(old);
+            old.Node.Start();
+            _cluster.RunUntil(() => old.Node.IsWorking);
+            Start(old.Node, fee: 1);
+            ReplicatedObject<Journal> changed = _members[old.Node.Id].Replica;
+            Require(Await(_cluster, ReadAsync(changed)).SequenceEqual(acknowledged), "A replay has changed acknowledged commands.");
+            if (old == members[^1] || _random.Chance(0.5))
+                continue;
+            Post(members[^1]);
+            acknowledged = Await(_cluster, ReadAsync(members[^1].Replica));
+            Await(changed.SnapshotAsync());
+            Require(Await(_cluster, ReadAsync(members[^1].Replica)).SequenceEqual(acknowledged), "A snapshot has changed acknowledged commands.");
+        }
+        Count("rollouts");
+
+        void Post(Member member) => Await(_cluster, member.Replica.ExecuteAsync<int>(new Posting(-1, PostingKind.Valid)));
+    }
+
+    private void Await(Task call)
+    {
+        _cluster.RunUntil(() => call.IsCompleted);
+        call.GetAwaiter().GetResult();
+    }
+
+    private void Start(SimulatedNode node, int fee = 0)
     {
         BackupOptions backup = _site.Options(node) with { FullInterval = TimeSpan.FromHours(1) };
         KeyValueStore store = KeyValueStore.Over(
             node.Requests!, (KeyValueStateMachine)node.Machine!, new KeyValueStoreOptions { Backup = backup, TimeProvider = _site.Clock(node) });
-        _members[node.Id] = new Member(node, store, isFixed: _random.Chance(0.5));
+        _members[node.Id] = new Member(node, store, isFixed: _random.Chance(0.5), fee);
     }
 
     private void RunRound(Member victim)
@@ -275,7 +311,7 @@ internal sealed class OutcomeStory : IDisposable
 
     private void Count(string what) => _counts[what] = _counts.GetValueOrDefault(what) + 1;
 
-    private sealed class Member(SimulatedNode node, KeyValueStore store, bool isFixed)
+    private sealed class Member(SimulatedNode node, KeyValueStore store, bool isFixed, int fee)
     {
         private readonly KeyValueStateMachine _machine = (KeyValueStateMachine)node.Machine!;
 
@@ -285,7 +321,7 @@ internal sealed class OutcomeStory : IDisposable
 
         public bool IsFixed { get; private set; } = isFixed;
 
-        public ReplicatedObject<Journal> Replica { get; private set; } = new JournalBuild(isFixed).Open(store);
+        public ReplicatedObject<Journal> Replica { get; private set; } = new JournalBuild(isFixed, fee).Open(store);
 
         /// <summary>The revision of its store; the largest number if its process has ended.</summary>
         public long Revision => node.Machine == _machine ? _machine.Store.Revision : long.MaxValue;
