@@ -51,7 +51,7 @@ public sealed class NodeHost : IAsyncDisposable
     }
 
     /// <summary>
-    /// The groups that have data in the log, whether they run or not, in ascending order. A group that does not run keeps the log from shrinking
+    /// The groups that have data in the log, whether they run or not, in ascending order. A group that does not run keeps its entries
     /// until it runs again or you call <see cref="ForgetGroupAsync"/>.
     /// </summary>
     public IReadOnlyList<GroupId> StoredGroups
@@ -82,6 +82,7 @@ public sealed class NodeHost : IAsyncDisposable
             throw Wrong("Peers and PeerSource work only for a node with one group. A NodeHost needs Members.");
         cancellationToken.ThrowIfCancellationRequested();
         HostParts parts = await OwnThread.RunAsync("RaftKv opening", () => Opening.Guard(() => HostParts.Open(options))).InPlace();
+        parts.ShareLog();
         parts.Start();
         NodeHost host = new(options, parts);
         _ = parts.WorkThreads.RunAsync(host.CloseWhenFaultedAsync);

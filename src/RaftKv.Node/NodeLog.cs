@@ -150,6 +150,10 @@ internal static partial class NodeLog
     [LoggerMessage(57, LogLevel.Error, "Node {Node}, group {Group} has found damage in its state: {Damage}. {Consequence}")]
     public static partial void DamageReported(ILogger logger, NodeId node, GroupId group, string damage, string consequence);
 
+    [LoggerMessage(169, LogLevel.Warning, "Node {Node} cannot free {Bytes} bytes of its log, because the old entries of group {Groups} cannot be "
+        + "copied: {Reason}. Start the group and let it write a checkpoint, or call ForgetGroupAsync if it is no longer needed")]
+    public static partial void LogRetained(ILogger logger, NodeId node, long bytes, string groups, string reason);
+
     [LoggerMessage(28, LogLevel.Warning,
         "Node {Node} listens on {Address} with neither certificates nor a shared secret: any client that reaches it can act as a member")]
     public static partial void OpenToAnybody(ILogger logger, NodeId node, EndPoint address);

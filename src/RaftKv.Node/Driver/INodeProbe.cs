@@ -14,6 +14,9 @@ internal interface INodeProbe
     /// <summary>Returns the memory limits that the core gets.</summary>
     EntryLimits Intercept(in EntryLimits limits);
 
+    /// <summary>Called before a Ready is queued for the log.</summary>
+    void Persisting(Ready ready);
+
     /// <summary>Called when a worker has finished something, before its result is queued for the loop.</summary>
     void Posting(NodeInput input);
 

@@ -22,6 +22,7 @@ internal sealed class ReadyDispatch(DriverContext context, DriverParts parts, In
             context.Log.Persist(ready);
         if (ready.Apply.Length > 0)
         {
+            Invariant.Check(ready.Apply.Span[^1].Index <= context.Core.Commit);
             parts.Transfer.Applying(ready.Apply.Span);
             context.Machine.Apply(ready.Apply);
         }

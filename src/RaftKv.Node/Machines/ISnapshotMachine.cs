@@ -8,7 +8,7 @@ public interface ISnapshotMachine : IStateMachine
 {
     /// <summary>
     /// Whether <see cref="OpenSnapshot"/> may run in parallel with <see cref="IStateMachine.Apply"/>. If false, it is called between batches and must
-    /// be cheap.
+    /// be cheap. If true, it may also overlap a checkpoint, but not an installation or another call of itself.
     /// </summary>
     bool OpensBesideApply => false;
 
@@ -18,7 +18,7 @@ public interface ISnapshotMachine : IStateMachine
 
     /// <summary>
     /// Creates a receiver for a snapshot from another member. It may be called in parallel with any other method, and must not change anything yet. A
-    /// previous receiver is no longer used, but may not be disposed yet.
+    /// previous receiver has been disposed of.
     /// </summary>
     IMachineReceiver BeginReceive();
 }

@@ -64,6 +64,9 @@ public sealed class EntryStore
     /// <summary>The last entry that the log no longer holds, regardless of the state machine's position.</summary>
     public LogPosition Base => _group.State.Base;
 
+    /// <summary>The last durable entry.</summary>
+    internal LogIndex LastIndex => new(_group.Log.LastIndex(_group.Number));
+
     /// <summary>Returns the state that the core starts from. First completes or abandons any installation that a crash interrupted.</summary>
     /// <param name="self">This member's ID.</param>
     /// <param name="machineApplied">The last command that the state machine has applied.</param>
@@ -129,7 +132,14 @@ public sealed class EntryStore
             if (ready.Persist is not { } persist)
                 continue;
             if (persist.HardState is { } hardState)
+            {
+                // A stored term or vote is never taken back.
+                HardState stored = state.HardState;
+                Invariant.Check(hardState.Term >= stored.Term);
+                Invariant.Check(hardState.Term > stored.Term || stored.VotedFor == NodeId.None || hardState.VotedFor == stored.VotedFor);
                 state = state with { HardState = hardState };
+            }
+            Invariant.Check(persist.Entries.IsEmpty || (state.Installing is null && persist.Entries.Span[0].Index > state.Base.Index));
             state = state.After(persist.Entries.Span);
             foreach (Entry entry in persist.Entries.Span)
                 batch.AddEntry(_group.Number, entry.Index.Value, entry.Term.Value, (byte)entry.Kind, entry.Payload.Span);

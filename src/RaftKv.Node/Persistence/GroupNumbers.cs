@@ -30,6 +30,17 @@ internal static class GroupNumbers
             .Select(number => new GroupId(number)),
     ];
 
+    /// <summary>Returns the group that uses a number, or null if the log under that number was discarded.</summary>
+    public static GroupId? Owner(WriteAheadLog log, long number)
+    {
+        foreach (long id in number < ReservedFrom ? [number] : log.Groups.Where(static id => id < ReservedFrom))
+        {
+            if ((NodeState.Decode(log.State(id).Span) is { MovedTo: not 0 } moved ? moved.MovedTo : id) == number)
+                return new GroupId(id);
+        }
+        return null;
+    }
+
     /// <summary>Forgets a group that is not running. The log releases its entries and keeps a tombstone.</summary>
     /// <param name="log">The log.</param>
     /// <param name="group">The group. Nothing is written if the log does not have it.</param>

@@ -30,6 +30,7 @@ internal sealed class ThreadScheduler : Scheduler
         isHome: kind == ExecutorKind.Work)
     {
         Failed = failed,
+        RelievesItself = kind is ExecutorKind.Apply or ExecutorKind.Checkpoint or ExecutorKind.Work,
     };
 
     public override Task RunAsync(Func<Task> job) =>

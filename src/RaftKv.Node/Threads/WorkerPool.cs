@@ -9,6 +9,8 @@ internal sealed class WorkerPool : Executor
     // How many extra threads may be started for stuck jobs before other jobs have to wait.
     private const int StuckMax = 256;
 
+    private static readonly TimeSpan StuckTime = TimeSpan.FromMilliseconds(1);
+
     private readonly string _name;
     private readonly int _threadsMax;
     private readonly Lock _lock = new();
@@ -22,6 +24,10 @@ internal sealed class WorkerPool : Executor
 
     // Whether a thread has taken a job since the last call to Relieve.
     private bool _hasTakenJob;
+
+    // Threads that were started or woken, and have not looked for a job yet. While there is one, jobs wait for the CPU and not for a thread.
+    private int _arriving;
+    private ITimer? _relief;
 
     /// <summary>Creates a pool. Its threads start on demand.</summary>
     /// <param name="name">The name of its threads.</param>
@@ -37,6 +43,12 @@ internal sealed class WorkerPool : Executor
     /// <summary>Receives exceptions from jobs. The thread then continues with the next job.</summary>
     public Action<Exception>? Failed { get; init; }
 
+    /// <summary>
+    /// Whether the pool checks for stuck threads every millisecond while jobs wait, instead of relying on <see cref="Relieve"/>. It is for pools that
+    /// run the state machines of several groups.
+    /// </summary>
+    public bool RelievesItself { get; init; }
+
     public override int Waiting => _ready.Count;
 
     protected override void Add(Job job)
@@ -45,20 +57,26 @@ internal sealed class WorkerPool : Executor
         lock (_lock)
         {
             _ready.Enqueue(job);
-            if (!_idle.TryPop(out idle) && _threads < _threadsMax)
+            if (_idle.TryPop(out idle))
+                _arriving++;
+            else if (_threads < _threadsMax)
                 StartThread();
+            else if (RelievesItself)
+                _relief ??= ThreadTime.Instance.CreateTimer(static pool => ((WorkerPool)pool!).Relieve(), this, StuckTime, StuckTime);
         }
         idle?.Set();
     }
 
-    /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call. It exits when idle.</summary>
+    /// <summary>Called periodically. Starts an extra thread if jobs are waiting and none was taken since the last call.</summary>
     public override void Relieve()
     {
         lock (_lock)
         {
-            if (!_hasTakenJob && _ready.Count > 0 && _threads < _threadsMax + StuckMax)
+            if (!_hasTakenJob && _arriving == 0 && _ready.Count > 0 && _threads < _threadsMax + StuckMax)
                 StartThread();
             _hasTakenJob = false;
+            if (_ready.Count == 0)
+                Interlocked.Exchange(ref _relief, null)?.Dispose();
         }
     }
 
@@ -67,6 +85,7 @@ internal sealed class WorkerPool : Executor
         lock (_lock)
         {
             _stopping = true;
+            _arriving += _idle.Count;
             while (_idle.TryPop(out Signal? idle))
                 idle.Set();
             if (_threads > 0)
@@ -80,6 +99,7 @@ internal sealed class WorkerPool : Executor
     {
         OwnThread.Start(_name, Run);
         _threads++;
+        _arriving++;
     }
 
     private void Run()
@@ -87,7 +107,7 @@ internal sealed class WorkerPool : Executor
         if (Home is not null)
             SynchronizationContext.SetSynchronizationContext(Home);
         Signal wake = new();
-        while (Take(wake) is { } work)
+        for (bool isNew = true; Take(wake, isNew) is { } work; isNew = false)
         {
             try
             {
@@ -101,18 +121,20 @@ internal sealed class WorkerPool : Executor
     }
 
     // Returns null if the thread should exit.
-    private Job? Take(Signal wake)
+    private Job? Take(Signal wake, bool isArriving)
     {
-        while (true)
+        for (; ; isArriving = true)
         {
             lock (_lock)
             {
+                _arriving -= isArriving ? 1 : 0;
                 if (_ready.TryDequeue(out Job work))
                 {
                     _hasTakenJob = true;
                     return work;
                 }
-                if (_stopping || _threads > _threadsMax || _idle.Count >= IdleMax)
+                // An extra thread stays while others are stuck, so that the next job does not wait for a new one.
+                if (_stopping || _idle.Count >= Math.Min(_threadsMax, IdleMax))
                 {
                     if (--_threads > 0 || !_stopping)
                         return null;

@@ -169,6 +169,7 @@ public sealed class TcpTransportOptions
     /// <summary>How long a snapshot transfer may stall before either side cancels it.</summary>
     /// <value>Default 30 s. Too small: a pause of the other side's disk cancels it. Too large: a hung disk is noticed later.</value>
     /// <remarks>
+    /// Each stall doubles the limit for the group's next transfer, until a transfer completes.
     /// If the other member does not respond at all, the limit is the time that the transfer has run, and at least <see cref="SilenceTimeout"/>.
     /// </remarks>
     public TimeSpan SnapshotStallTimeout { get; init; } = TimeSpan.FromSeconds(30);

@@ -69,7 +69,7 @@ internal sealed class DriverSource(
             IsApplyHalted = () => machine.IsHalted,
             ErasedThrough = ErasedThrough,
             RecordRemoval = RecordRemoval,
-            IsLowOnSpace = () => host.Log.IsLowOnSpace,
+            IsLowOnSpace = () => host.Log.IsLowOnSpace || host.Compactor?.IsBlockedBy(id) == true,
             LogBytesKeptWhenLow = options.LogSegmentBytes / 2,
             IsShortOfRoom = () => !host.Log.HasRoom || machine.Room is { IsShort: true },
         };

@@ -19,6 +19,8 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     private readonly GroupRunner _runner;
     private readonly IRevisionedMachine? _revisions;
     private readonly DriverSource _drivers;
+    private readonly LogEraser _eraser;
+    private readonly INodeProbe? _probe;
     private readonly bool _ownsHost;
     private readonly JoinWorker? _joining;
     private readonly CancellationTokenSource _leaving = new();
@@ -38,7 +40,7 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     {
         Id = id;
         _host = host;
-        _ownsHost = ownsHost;
+        (_ownsHost, _probe) = (ownsHost, options.Probe);
         Publisher = new StatusPublisher(host.Logger, host.Metrics, options.NodeId, id);
         ProposalLimit = new RequestLimit(options.PendingProposalsMax, host.Memory.Requests);
         ReadLimit = new RequestLimit(options.PendingReadsMax, host.Memory.Requests);
@@ -50,15 +52,15 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _revisions = machine as IRevisionedMachine;
         Envelopes = machine.KeepsCommands ? null : host.Envelopes;
         CommitTimer timer = new(host.Metrics);
-        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadBudget, timer, Publisher, host.Scheduler, Post);
+        _log = new GroupLogSink(host.Disk, store, host.Transport, host.ReadBudget, timer, Publisher, host.Scheduler, Post) { Probe = _probe };
         _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
-        LogEraser eraser = new(host, id, _log, store, _machine, ownsHost);
+        _eraser = new(host, id, _log, store, _machine, ownsHost);
         IErasingMachine? erasing = machine as IErasingMachine;
-        erasing?.Log = eraser;
+        erasing?.Log = _eraser;
         _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher)
         {
-            ErasedThrough = () => eraser.ReleaseThrough,
+            ErasedThrough = () => _eraser.ReleaseThrough,
             RecordRemoval = erasing is null ? null : erasing.RecordRemoval,
         };
         _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
@@ -84,6 +86,8 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     public long? Revision => _revisions?.Revision;
 
     public int WaitingToApply => _machine.Waiting;
+
+    public bool IsErasing => _eraser.IsErasing;
 
     /// <summary>
     /// Whether all of the group's log writes have finished. A group that stopped while the disk was full may still have votes and acknowledgements
@@ -129,7 +133,7 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
 
     public void Post(NodeInput input)
     {
-        _host.Options.Probe?.Posting(input);
+        _probe?.Posting(input);
         _host.Loop.Post(_runner, input);
     }
 
@@ -139,6 +143,8 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
     public bool LacksRoomFor(ReadOnlyMemory<byte> command) => IsShortOfRoom && !_machine.Room!.MakesRoom(command);
 
     public void MakeRoom() => _machine.MakeRoom();
+
+    public bool TryRequestCheckpoint() => _machine.TryRequestCheckpoint();
 
     public Task ChangeAsync(MembershipChange change) => MembershipTask.RunAsync(change, Status.Raft, request => Post(request, isAlone: true));
 

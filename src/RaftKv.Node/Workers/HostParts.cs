@@ -118,6 +118,9 @@ internal sealed class HostParts : IObservedHost
 
     public DiskWorker Disk { get; }
 
+    /// <summary>Null unless several groups share the log.</summary>
+    public LogCompactor? Compactor { get; private set; }
+
     /// <inheritdoc cref="HostServices.WorkThreads"/>
     public Executor WorkThreads => Services.WorkThreads;
 
@@ -216,6 +219,9 @@ internal sealed class HostParts : IObservedHost
         _directory.DeleteStore(group);
     }
 
+    /// <summary>Prepares the log for several groups. Call it before <see cref="Start"/>.</summary>
+    public void ShareLog() => Compactor = new LogCompactor(Log, Disk, Options.LogSegmentBytes, Services, Find);
+
     public void Start()
     {
         (Transport as TcpTransport)?.Start();
@@ -293,9 +299,7 @@ internal sealed class HostParts : IObservedHost
     {
         Loop.PostTick();
         Discovery?.Tick();
-        Services.ApplyThreads.Relieve();
-        Services.CheckpointThreads.Relieve();
-        WorkThreads.Relieve();
+        Compactor?.Tick();
         ReadThreads.Relieve();
         if (_isLogShort || !Log.HasRoom)
             MakeRoomForLog();

@@ -19,6 +19,12 @@ internal interface IHostedGroup : IObservedGroup
     /// <summary>Receives datagrams from the layer above the node on other members. Null if there is no handler.</summary>
     Action<NodeId, ReadOnlyMemory<byte>>? DatagramHeard { get; }
 
+    /// <summary>Whether the group's log still has entries that an erasure must remove.</summary>
+    bool IsErasing { get; }
+
+    /// <summary>Requests a checkpoint that is not due. Returns false if the state machine is not known to write any.</summary>
+    bool TryRequestCheckpoint();
+
     /// <summary>Asks the state machine to free disk space and to checkpoint, so that more of the log can be released.</summary>
     void MakeRoom();
 

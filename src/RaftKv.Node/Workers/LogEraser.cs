@@ -12,10 +12,15 @@ internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink
 {
     private readonly string _markPrefix = $"erased-{group}-";
     private long _begun;
+    private LogIndex _lastToErase;
     private long _releaseThrough;
 
     /// <summary>The entry up to which the log is released, even if other members still need it.</summary>
     public LogIndex ReleaseThrough => new(Volatile.Read(ref _releaseThrough));
+
+    /// <inheritdoc cref="IHostedGroup.IsErasing"/>
+    /// <remarks>Read on the log's thread.</remarks>
+    public bool IsErasing => store.Base.Index < _lastToErase;
 
     public string? Remainder => !host.Log.CanErase
         ? "the custom log store, which does not implement IErasableLogStore"
@@ -31,6 +36,7 @@ internal sealed class LogEraser(HostParts host, GroupId group, GroupLogSink sink
     {
         if (_begun != erasure)
             host.Log.BeginErasure();
+        _lastToErase = store.LastIndex;
         return _begun = erasure;
     });
 

@@ -39,6 +39,16 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         return _count;
     }
 
+    /// <summary>Returns the header of a record, which must be the given entry and intact.</summary>
+    public static RecordHeader Verify(EntryLocation location, ReadOnlySpan<byte> record, long group, long index)
+    {
+        bool isSound = RecordHeader.TryRead(record, location.Segment.Header.Seed, location.Offset, out RecordHeader header)
+            && header.Type is RecordType.Entry or RecordType.Repair
+            && header.Group == group && header.Index == index && header.Length == location.Length
+            && Crc32C.Compute(record[RecordHeader.Bytes..]) == header.PayloadChecksum;
+        return isSound ? header : throw Damaged(location, $"entry {index} of group {group} is damaged");
+    }
+
     private static int CountTogether(ReadOnlySpan<EntryLocation> locations)
     {
         EntryLocation start = locations[0];
@@ -99,12 +109,7 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
 
     private WalEntry Decode(EntryLocation location, ReadOnlyMemory<byte> record, long index)
     {
-        bool isSound = RecordHeader.TryRead(record.Span, location.Segment.Header.Seed, location.Offset, out RecordHeader header)
-            && header.Type is RecordType.Entry or RecordType.Repair
-            && header.Group == group && header.Index == index && header.Length == location.Length
-            && Crc32C.Compute(record.Span[RecordHeader.Bytes..]) == header.PayloadChecksum;
-        if (!isSound)
-            throw Damaged(location, $"entry {index} of group {group} is damaged");
+        RecordHeader header = Verify(location, record.Span, group, index);
         ReadOnlyMemory<byte> payload = record.Slice(RecordHeader.Bytes, header.Length);
         if ((header.Flags & RecordFlags.Compressed) != 0)
             payload = Decompress(location, payload.Span, header);

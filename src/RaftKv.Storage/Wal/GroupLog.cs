@@ -48,6 +48,27 @@ internal sealed class GroupLog(long group)
 
     public bool IsEmpty => Last < First;
 
+    /// <summary>The size of the entries' records.</summary>
+    public long StoredBytes => _extents.Sum(static extent => extent.Bytes);
+
+    /// <summary>Returns the entries' locations, for use outside the log's lock.</summary>
+    public GroupLog CopyLocations()
+    {
+        GroupLog copy = new(group) { First = First, Last = Last };
+        copy._extents.AddRange(_extents.Select(static extent => extent.Slice(extent.FirstIndex, extent.LastIndex)));
+        return copy;
+    }
+
+    /// <summary>Switches to durable copies of all entries. Entries that were released while they were copied stay released.</summary>
+    public void MoveTo(GroupLog copy)
+    {
+        Entries += (uint)(copy.Last - copy.First + 1);
+        copy.ReleaseThrough(First - 1);
+        Invariant.Check(copy.First == First && copy.Last == Last);
+        _extents.Clear();
+        _extents.AddRange(copy._extents);
+    }
+
     /// <summary>Forgets all entries; the next one has the index after <paramref name="last"/>.</summary>
     public void Reset(long last)
     {
@@ -209,6 +230,8 @@ internal sealed class GroupLog(long group)
 
         public long LastIndex => firstIndex + _end - 1;
 
+        public long Bytes { get; private set; }
+
         public void Append(long offset, int length)
         {
             int block = _end >> BlockShift;
@@ -223,6 +246,7 @@ internal sealed class GroupLog(long group)
             }
             places[place] = ((uint)(offset / RecordHeader.AlignmentBytes), length);
             _end++;
+            Bytes += SizeOf(length);
         }
 
         public EntryLocation Locate(long index)
@@ -248,11 +272,24 @@ internal sealed class GroupLog(long group)
         public void DropBefore(long index)
         {
             int before = _start >> BlockShift;
+            Subtract(FirstIndex, index - 1);
             _start = Math.Max(_start, (int)(index - firstIndex));
             for (int block = before; block < _start >> BlockShift; block++)
                 _blocks[block] = [];
         }
 
-        public void CutFrom(long index) => _end = Math.Min(_end, (int)(index - firstIndex));
+        public void CutFrom(long index)
+        {
+            Subtract(index, LastIndex);
+            _end = Math.Min(_end, (int)(index - firstIndex));
+        }
+
+        private static int SizeOf(int length) => RecordHeader.SizeOf(Math.Max(length, 0));
+
+        private void Subtract(long first, long last)
+        {
+            for (long index = first; index <= last; index++)
+                Bytes -= SizeOf(Locate(index).Length);
+        }
     }
 }

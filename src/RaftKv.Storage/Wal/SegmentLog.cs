@@ -43,6 +43,19 @@ internal sealed class SegmentLog : ILogBackend
 
     public bool CanErase => true;
 
+    /// <inheritdoc cref="LogState.Generation"/>
+    public long Generation => _state.Generation;
+
+    /// <summary>The number of the segment that is being written.</summary>
+    public long CurrentSegment
+    {
+        get
+        {
+            lock (_state.Gate)
+                return _state.Segments[^1].Header.Sequence;
+        }
+    }
+
     public static SegmentLog Open(IStorageDirectory directory, WalOptions options)
     {
         options.Validate();
@@ -132,6 +145,23 @@ internal sealed class SegmentLog : ILogBackend
         ObjectDisposedException.ThrowIf(_disposed, this);
         lock (_state.Gate)
             _state.Release(group, throughIndex);
+    }
+
+    /// <inheritdoc cref="LogState.Usage"/>
+    public List<LogUsage> Usage()
+    {
+        lock (_state.Gate)
+            return _state.Usage(erasedBefore: _files.FirstReusable);
+    }
+
+    /// <summary>Copies all entries of some groups to the end of the log, and frees the segments that no group needs any more.</summary>
+    /// <exception cref="StorageException">An entry is damaged, or the write failed as an append can. The groups still have their entries.</exception>
+    public void Relocate(IEnumerable<long> groups)
+    {
+        ObjectDisposedException.ThrowIf(_disposed, this);
+        _writer.Relocate(groups);
+        // A separate write frees the originals. Damage to the log's last write looks like a crash, and would silently lose the only copies.
+        Submit(Mark());
     }
 
     public void LookForRoom()

@@ -23,6 +23,9 @@ public sealed class WalBatch
 
     internal int Count { get; private set; }
 
+    /// <summary>Whether the batch was appended, and has not changed since.</summary>
+    internal bool IsDurable { get; set; }
+
     /// <summary>Sets a group's state blob; the last one set is what <see cref="WriteAheadLog.State"/> returns.</summary>
     /// <param name="group">The group, not negative.</param>
     /// <param name="state">
@@ -58,6 +61,7 @@ public sealed class WalBatch
     public void Clear()
     {
         Count = 0;
+        IsDurable = false;
         EncodedBytes = 0;
         _payloadBytesMax = 0;
         if (_buffer.Length > KeptBytesMax)
@@ -130,6 +134,7 @@ public sealed class WalBatch
         header.Write(record);
         EncodedBytes += size;
         Count++;
+        IsDurable = false;
         _payloadBytesMax = Math.Max(_payloadBytesMax, payload.Length);
         _buffer.AsSpan(EncodedBytes, RecordHeader.Bytes).Clear();
     }

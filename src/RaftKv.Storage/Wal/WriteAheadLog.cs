@@ -44,6 +44,9 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>Whether lost entries can be restored with <see cref="WalBatch.AddRepair"/>. It is false for an <see cref="ILogStore"/>.</summary>
     public bool CanRepair => _backend is SegmentLog;
 
+    /// <summary>The built-in log, whose groups share files. Null for an <see cref="ILogStore"/>, which frees each group's space separately.</summary>
+    internal SegmentLog? Segments => _backend as SegmentLog;
+
     /// <summary>Opens the log in a directory, or creates it. An incomplete write from a crash is truncated.</summary>
     /// <param name="directory">The directory for the segment files. It must outlive the log. Other files in it are ignored.</param>
     /// <param name="options">The settings, which can differ each time the log is opened.</param>
@@ -114,6 +117,7 @@ public sealed class WriteAheadLog : IDisposable
     {
         ArgumentNullException.ThrowIfNull(batch);
         _backend.Append(batch);
+        batch.IsDurable = true;
     }
 
     /// <summary>The first index a group still has; one past the last index when it has none.</summary>

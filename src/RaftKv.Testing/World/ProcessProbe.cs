@@ -8,6 +8,7 @@ namespace RaftKv.Testing.World;
 /// <summary>Connects a running group to the simulation's checks, and applies the member's memory limit.</summary>
 internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node, SimulatedProcess process) : INodeProbe
 {
+    private readonly PersistedCheck _persisted = new(node.Id);
     private bool _isNewDriver;
 
     /// <summary>The core of the current driver.</summary>
@@ -32,12 +33,15 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
             : limits with { WindowBytes = window };
     }
 
+    public void Persisting(Ready ready) => _persisted.Add(ready);
+
     public void Posting(NodeInput input)
     {
         switch (input)
         {
             case PersistedInput persisted:
                 Note("wrote up to Ready", persisted.ReadyNumber);
+                Check(() => _persisted.Require(persisted.ReadyNumber, process.Log));
                 break;
             case AppliedInput applied:
                 Note("applied", applied.Through.Index.Value);

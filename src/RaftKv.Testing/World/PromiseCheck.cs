@@ -16,10 +16,7 @@ internal static class PromiseCheck
     {
         if (message is not (AppendResponse or VoteResponse { Granted: true }))
             return;
-        long group = message.Group.Value;
-        NodeState? state = NodeState.Decode(log.State(group).Span);
-        if (state is { MovedTo: not 0 })
-            state = NodeState.Decode(log.State(group = state.MovedTo).Span);
+        (long group, NodeState? state) = Stored(message.Group, log);
 
         // A later term in the log also passes, because one write may hold several terms. That term replaces the vote, and its leader may replace the
         // entries.
@@ -31,5 +28,12 @@ internal static class PromiseCheck
         });
         if (!isKept)
             throw new SimulationException($"Member {message.From} sent a {message.Kind} in term {message.Term} before it was durable.");
+    }
+
+    /// <summary>Returns the number under which a log stores a group, and the group's durable state.</summary>
+    public static (long Number, NodeState? State) Stored(GroupId group, WriteAheadLog log)
+    {
+        NodeState? state = NodeState.Decode(log.State(group.Value).Span);
+        return state is { MovedTo: not 0 } ? (state.MovedTo, NodeState.Decode(log.State(state.MovedTo).Span)) : (group.Value, state);
     }
 }

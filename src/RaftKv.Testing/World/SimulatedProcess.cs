@@ -60,6 +60,8 @@ internal sealed class SimulatedProcess
 
     public RaftCore Core => _probe.Core;
 
+    public WriteAheadLog Log => _host.Log;
+
     public SimulatedRequests Requests { get; }
 
     public ProcessScheduler Scheduler { get; }

@@ -32,6 +32,9 @@ internal sealed class HostCluster : IAsyncDisposable
     /// <summary>Each host's memory budget.</summary>
     public long MemoryBytesMax { get; init; } = 256L * 1024 * 1024;
 
+    /// <summary>Whether entries are released right after their checkpoint, so that a late member needs a snapshot.</summary>
+    public bool HasShortLogs { get; init; }
+
     public IList<NodeHost> Hosts => _hosts.Values;
 
     public NodeHost this[long host] => _hosts[host];
@@ -88,6 +91,8 @@ internal sealed class HostCluster : IAsyncDisposable
         PendingProposalsMax = 500,
         QuiesceTicks = QuiesceTicks,
         MemoryBytesMax = MemoryBytesMax,
+        LogBytesKeptMax = HasShortLogs ? 0 : new RaftNodeOptions().LogBytesKeptMax,
+        ReleaseEntriesMin = HasShortLogs ? 1 : new RaftNodeOptions().ReleaseEntriesMin,
     };
 
     public async ValueTask DisposeAsync()

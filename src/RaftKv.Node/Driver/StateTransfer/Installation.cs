@@ -21,6 +21,9 @@ internal sealed class Installation(DriverContext context)
     private bool _isFetching;
     private bool _hasState;
 
+    // Whether the log has recorded the installation, and the state machine has not finished it.
+    private bool _isRecorded;
+
     // The leader that offered the snapshot being fetched, and the snapshot's last entry once it is known.
     private (NodeId Leader, LogIndex Through) _fetching;
     private LogPosition _position;
@@ -80,14 +83,25 @@ internal sealed class Installation(DriverContext context)
         }
     }
 
-    public void Begun() => context.Machine.Install(_position, _configuration.Format, _hasState);
+    public void Begun()
+    {
+        Invariant.Check(IsUnderWay && !_isRecorded);
+        _isRecorded = true;
+        context.Machine.Install(_position, _configuration.Format, _hasState);
+    }
 
-    public void MachineHasIt() => context.Log.EndInstall();
+    public void MachineHasIt()
+    {
+        Invariant.Check(_isRecorded);
+        _isRecorded = false;
+        context.Log.EndInstall();
+    }
 
     /// <summary>Resumes the core from the installed snapshot.</summary>
     /// <returns>The snapshot's position.</returns>
     public LogPosition End()
     {
+        Invariant.Check(IsUnderWay && !_isRecorded);
         (IsUnderWay, _failures) = (false, 0);
         _core.SnapshotInstalled(_position, _configuration);
         context.Observer.Installed(_position);

@@ -40,8 +40,10 @@ internal sealed class StateTransfer(DriverContext context, RaftStatus start)
     {
         DriverState state = context.State;
         _announcement.Tick(state.Tick, _retention.Durable(state.Applied));
-        if (_retention.Next(state.Applied, state.Tick) is { } through)
-            context.Log.Release(through);
+        if (_retention.Next(state.Applied, state.Tick) is not { } through)
+            return;
+        Invariant.Check(through <= _retention.Durable(state.Applied) && !IsUnderWay);
+        context.Log.Release(through);
     }
 
     /// <summary>Handles retention and snapshot inputs from the log, the state machine, the transport and the peers.</summary>

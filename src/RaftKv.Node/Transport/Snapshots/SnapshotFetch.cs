@@ -13,11 +13,12 @@ namespace RaftKv.Node.Transport;
 /// </summary>
 internal sealed class SnapshotFetch(
     TcpTransportOptions options, Connector connector, GroupId group, SnapshotOrder order, ISnapshotSink sink,
-    Func<NodeId, EndPoint?> addressOf)
+    Func<NodeId, EndPoint?> addressOf, StallTimeouts timeouts)
 {
     private const string Frozen = "it sends nothing and does not respond to a new connection";
 
     private readonly Backoff _backoff = Backoff.ForMembers(options.Seed ^ (ulong)group.Value);
+    private readonly TimeSpan _stallTimeout = timeouts.Of(group);
 
     // The part of the snapshot that the sink already has, and its checksum.
     private SnapshotHolding _held;
@@ -59,8 +60,11 @@ internal sealed class SnapshotFetch(
             if (isOver)
                 return reason;
             stopping.ThrowIfCancellationRequested();
-            if (options.Clock.GetElapsedTime(_progressAt) >= options.SnapshotStallTimeout)
-                return $"nothing was received for {options.SnapshotStallTimeout}: {reason}";
+            if (options.Clock.GetElapsedTime(_progressAt) >= _stallTimeout)
+            {
+                timeouts.Stalled(group);
+                return $"nothing was received for {_stallTimeout}: {reason}";
+            }
             // A fetch from another member would start from zero, so wait for this member for as long as the transfer has already taken.
             TimeSpan away = options.Clock.GetElapsedTime(_heardAt);
             if (isUnreachable && away >= options.SilenceTimeout && away >= options.Clock.GetElapsedTime(begunAt, _progressAt))
@@ -118,7 +122,7 @@ internal sealed class SnapshotFetch(
 
     private Outcome Take(Connection connection)
     {
-        using Deadline patience = new(options.Clock, connection, options.SnapshotStallTimeout, "it sends nothing");
+        using Deadline patience = new(options.Clock, connection, _stallTimeout, "it sends nothing");
         patience.Start();
         FrameBuffer frames = new(connection.Format);
         frames.Add(FrameKind.SnapshotRequest, new SnapshotRequest(group, order.AtLeast, _held, _checksum).Encode());
@@ -126,6 +130,8 @@ internal sealed class SnapshotFetch(
         _hasBegun = false;
         do
         {
+            // Time spent in the sink does not count against the sender.
+            patience.Stop();
             ReadOnlySequence<byte> arrived = connection.Arrived.All;
             long length = arrived.Length;
             Outcome? outcome = TakeFrames(ref arrived, connection.Format);
@@ -189,6 +195,7 @@ internal sealed class SnapshotFetch(
         if (end.Length != _held.Bytes || end.Checksum != _checksum)
             return new Outcome(IsOver: true, $"the checksum of the state from member {order.From} does not match");
         sink.Complete();
+        timeouts.Completed(group);
         return Outcome.Success;
     }
 

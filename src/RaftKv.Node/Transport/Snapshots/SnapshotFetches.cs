@@ -10,6 +10,7 @@ internal sealed class SnapshotFetches(
 {
     private readonly Lock _lock = new();
     private readonly SortedList<GroupId, CancellationTokenSource> _stops = [];
+    private readonly StallTimeouts _timeouts = new(options.SnapshotStallTimeout);
     private bool _disposed;
 
     public void Start(GroupId group, SnapshotOrder order, ISnapshotSink sink)
@@ -21,7 +22,7 @@ internal sealed class SnapshotFetches(
             {
                 CancellationTokenSource stop = new();
                 _stops.Add(group, stop);
-                SnapshotFetch fetch = new(options, connector, group, order, sink, addressOf);
+                SnapshotFetch fetch = new(options, connector, group, order, sink, addressOf, _timeouts);
                 threads.Add(() => Run(group, fetch, stop));
                 return;
             }

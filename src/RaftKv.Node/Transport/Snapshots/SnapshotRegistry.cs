@@ -3,119 +3,171 @@ using RaftKv.Raft;
 namespace RaftKv.Node.Transport;
 
 /// <summary>The open snapshots, at most one for each member and group. An unused snapshot is closed after a timeout.</summary>
-internal sealed class SnapshotRegistry(ISnapshotSource source, int openMax, TimeSpan keepTime, TimeProvider time) : IDisposable
+/// <remarks>All groups and the timers' thread share the lock, so it is never held while a snapshot is opened or a read is awaited.</remarks>
+internal sealed class SnapshotRegistry(ISnapshotSource source, TcpTransportOptions options) : IDisposable
 {
-    private readonly Lock _lock = new();
-    private readonly SortedList<(NodeId Peer, GroupId Group), Slot> _places = [];
+    private readonly object _gate = new();
+    private readonly SortedList<(NodeId Peer, GroupId Group), Slot> _slots = [];
 
     /// <summary>
-    /// Returns the snapshot that a member has begun to fetch, or opens the newest. Returns null if there is none. The caller owns it until another
-    /// connection of the same member requests it.
+    /// Returns the snapshot that a member has begun to fetch or that is being opened for it, or else opens the newest. Returns null if there is none.
+    /// The caller owns it until another connection of the same member requests it.
     /// </summary>
-    /// <exception cref="SnapshotRefusedException">The maximum number of snapshots is already in use.</exception>
+    /// <exception cref="SnapshotRefusedException">Too many snapshots are in use, or a later connection has taken over.</exception>
     public SnapshotSession? Open(NodeId peer, SnapshotRequest request, object owner)
     {
-        lock (_lock)
+        (NodeId, GroupId) key = (peer, request.Group);
+        Slot slot = new(options.Clock.GetTimestamp()) { Owner = owner };
+        Slot? former;
+        lock (_gate)
         {
-            if (_places.TryGetValue((peer, request.Group), out Slot? place))
+            if (_slots.TryGetValue(key, out former) && TakeOver(former, request, owner) is { } kept)
+                return kept;
+            if (former is null)
+                MakeRoom(slot);
+            _slots[key] = slot;
+        }
+        try
+        {
+            former?.Dispose();
+            return source.Open(request.Group, request.AtLeast) is { } reader ? Admit(slot, new SnapshotSession(reader), owner) : null;
+        }
+        finally
+        {
+            lock (_gate)
             {
-                SnapshotSession kept = place.Session;
-                if (request.Held.Bytes > 0 && kept.Description.Id == request.Held.Id && kept.Description.Position >= request.AtLeast)
-                {
-                    place.Expiry?.Dispose();
-                    place.Owner = owner;
-                    kept.TakeOver(owner);
-                    return kept;
-                }
-                Remove((peer, request.Group), place);
+                // After a failure, a connection that waits for this slot replaces it.
+                if (slot.Session is null && slot.Owner == owner)
+                    _slots.Remove(key);
+                slot.IsOpening = false;
+                Monitor.PulseAll(_gate);
             }
-            MakeRoom();
-            ISnapshotReader? opened = source.Open(request.Group, request.AtLeast);
-            if (opened is null)
-                return null;
-            SnapshotSession session = new(opened);
-            session.TakeOver(owner);
-            _places.Add((peer, request.Group), new Slot(session, owner));
-            return session;
         }
     }
 
     /// <summary>Keeps a snapshot open for a while after its connection has broken, unless another connection has taken it over.</summary>
     public void Keep(NodeId peer, GroupId group, object owner)
     {
-        lock (_lock)
+        lock (_gate)
         {
-            if (!_places.TryGetValue((peer, group), out Slot? place) || place.Owner != owner)
+            if (!_slots.TryGetValue((peer, group), out Slot? slot) || slot.Owner != owner)
                 return;
-            place.Owner = null;
-            place.Expiry?.Dispose();
-            place.Expiry = time.CreateTimer(_ => Expire((peer, group), place), null, keepTime, Timeout.InfiniteTimeSpan);
+            slot.Owner = null;
+            slot.Expiry?.Dispose();
+            slot.Expiry = options.Clock.CreateTimer(_ => Expire((peer, group), slot), null, options.SnapshotKeepTime, Timeout.InfiniteTimeSpan);
         }
     }
 
     /// <summary>Closes a snapshot whose transfer has ended.</summary>
     public void Close(NodeId peer, GroupId group, object owner)
     {
-        lock (_lock)
+        lock (_gate)
         {
-            if (_places.TryGetValue((peer, group), out Slot? place) && place.Owner == owner)
-                Remove((peer, group), place);
+            if (_slots.TryGetValue((peer, group), out Slot? slot) && slot.Owner == owner)
+                Remove((peer, group), slot);
         }
     }
 
     public void Dispose()
     {
-        lock (_lock)
+        lock (_gate)
         {
-            foreach (Slot place in _places.Values)
-                place.Dispose();
-            _places.Clear();
+            foreach (Slot slot in _slots.Values)
+                slot.Dispose();
+            _slots.Clear();
         }
     }
 
-    private void Expire((NodeId Peer, GroupId Group) key, Slot place)
+    private static void RequireOwner(Slot slot, object owner)
     {
-        lock (_lock)
-        {
-            if (place.Owner is null && _places.TryGetValue(key, out Slot? present) && present == place)
-                Remove(key, place);
-        }
+        if (slot.Owner != owner)
+            throw new SnapshotRefusedException("another connection replaced this one");
     }
 
-    // At the limit, evict a snapshot that is only waiting for its member to reconnect.
-    private void MakeRoom()
+    // Returns the slot's snapshot if it suits the request. Only the latest connection waits for an opening, so a hung one collects no threads.
+    private SnapshotSession? TakeOver(Slot slot, SnapshotRequest request, object owner)
     {
-        if (_places.Count < openMax)
-            return;
-        foreach (((NodeId, GroupId) key, Slot place) in _places)
+        bool isNew = slot.IsOpening;
+        slot.Expiry?.Dispose();
+        slot.Owner = owner;
+        Monitor.PulseAll(_gate);
+        while (slot.IsOpening && slot.Owner == owner)
+            Monitor.Wait(_gate);
+        RequireOwner(slot, owner);
+        slot.Session?.TakeOver(owner);
+        return slot.Session is { Description: var kept } session && kept.Position >= request.AtLeast
+            && (isNew || (request.Held.Bytes > 0 && kept.Id == request.Held.Id)) ? session : null;
+    }
+
+    private SnapshotSession Admit(Slot slot, SnapshotSession session, object owner)
+    {
+        lock (_gate)
         {
-            if (place.Owner is null)
+            try
             {
-                Remove(key, place);
+                MakeRoom(slot);
+            }
+            catch
+            {
+                session.Dispose();
+                throw;
+            }
+            slot.Session = session;
+            RequireOwner(slot, owner);
+            session.TakeOver(owner);
+            return session;
+        }
+    }
+
+    private void Expire((NodeId Peer, GroupId Group) key, Slot slot)
+    {
+        lock (_gate)
+        {
+            if (slot.Owner is null && _slots.TryGetValue(key, out Slot? present) && present == slot)
+                Remove(key, slot);
+        }
+    }
+
+    // At the limit, evicts a snapshot that is only waiting for its member to reconnect. A snapshot that is slow to open does not count until it is
+    // open, because a few of them would otherwise stop the transfers of all groups.
+    private void MakeRoom(Slot own)
+    {
+        bool Counts(Slot slot) => slot != own && (slot.Session is not null || options.Clock.GetElapsedTime(slot.BegunAt) < options.SilenceTimeout);
+        if (_slots.Values.Count(Counts) < options.SnapshotStreamsMax)
+            return;
+        foreach (((NodeId, GroupId) key, Slot slot) in _slots)
+        {
+            if (slot.Owner is null)
+            {
+                Remove(key, slot);
                 return;
             }
         }
-        throw new SnapshotRefusedException($"{openMax} snapshots are already being sent");
+        throw new SnapshotRefusedException($"{options.SnapshotStreamsMax} snapshots are already being sent");
     }
 
-    private void Remove((NodeId Peer, GroupId Group) key, Slot place)
+    private void Remove((NodeId Peer, GroupId Group) key, Slot slot)
     {
-        _places.Remove(key);
-        place.Dispose();
+        _slots.Remove(key);
+        slot.Dispose();
     }
 
-    private sealed class Slot(SnapshotSession session, object? owner) : IDisposable
+    private sealed class Slot(long begunAt) : IDisposable
     {
-        public SnapshotSession Session { get; } = session;
+        public long BegunAt => begunAt;
 
-        public object? Owner { get; set; } = owner;
+        public bool IsOpening { get; set; } = true;
+
+        public SnapshotSession? Session { get; set; }
+
+        public object? Owner { get; set; }
 
         public ITimer? Expiry { get; set; }
 
         public void Dispose()
         {
             Expiry?.Dispose();
-            Session.Dispose();
+            Session?.Dispose();
         }
     }
 }

@@ -9,34 +9,39 @@ internal sealed class SnapshotServer : IDisposable
     // At least this many bytes must be sent within each stall timeout.
     private const int ProgressBytes = 64 * 1024;
 
+    private const string Stalled = "it did not read the state that it requested";
+
     private readonly TcpTransportOptions _options;
     private readonly SnapshotRegistry? _shelf;
     private readonly RateLimit _rate;
+    private readonly StallTimeouts _timeouts;
 
     public SnapshotServer(TcpTransportOptions options)
     {
         _options = options;
+        _timeouts = new StallTimeouts(options.SnapshotStallTimeout);
         _rate = new RateLimit(options.SnapshotBytesPerSecondMax, options.Clock);
         if (options.Snapshots is { } source)
-            _shelf = new SnapshotRegistry(source, options.SnapshotStreamsMax, options.SnapshotKeepTime, options.Clock);
+            _shelf = new SnapshotRegistry(source, options);
     }
 
     /// <summary>Serves one connection. Returns why it was closed, or an empty string if it ended normally.</summary>
     public string Serve(Connection connection, NodeId peer, CancellationToken stopping)
     {
-        using Deadline patience = new(_options.Clock, connection, _options.SnapshotStallTimeout, "it did not read the state that it requested");
+        using Deadline patience = new(_options.Clock, connection, _options.SnapshotStallTimeout, Stalled);
         patience.Start();
         FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out byte[] body);
         if (status != FrameStatus.Done)
             return FrameReader.Describe(status);
         if (kind != FrameKind.SnapshotRequest || SnapshotRequest.Decode(body) is not { } request)
             return FrameReader.Describe(FrameStatus.Malformed);
-        return Serve(connection, peer, request, patience, stopping);
+        patience.Stop();
+        return Serve(connection, peer, request, stopping);
     }
 
     public void Dispose() => _shelf?.Dispose();
 
-    private string Serve(Connection connection, NodeId peer, SnapshotRequest request, Deadline patience, CancellationToken stopping)
+    private string Serve(Connection connection, NodeId peer, SnapshotRequest request, CancellationToken stopping)
     {
         SnapshotSession? session;
         try
@@ -50,14 +55,21 @@ internal sealed class SnapshotServer : IDisposable
         }
         if (session is null)
             return Refuse(connection, $"there is no state here that includes {request.AtLeast}");
+        using Deadline patience = new(_options.Clock, connection, _timeouts.Of(request.Group), Stalled);
         try
         {
             Send(connection, session, request, patience, stopping);
             FrameStatus status = FrameReader.Read(connection, connection.Format, Handshake.BytesMax, out FrameKind kind, out _);
             if (status == FrameStatus.Done && kind == FrameKind.SnapshotDone)
+            {
                 _shelf!.Close(peer, request.Group, connection);
+                _timeouts.Completed(request.Group);
+            }
             else if (!stopping.IsCancellationRequested)
+            {
+                patience.Stop();
                 Verify(session, connection);
+            }
             return "";
         }
         catch (SnapshotRefusedException e)
@@ -67,6 +79,8 @@ internal sealed class SnapshotServer : IDisposable
         }
         finally
         {
+            if (connection.CloseReason == Stalled)
+                _timeouts.Stalled(request.Group);
             _shelf!.Keep(peer, request.Group, connection);
         }
     }
@@ -74,6 +88,7 @@ internal sealed class SnapshotServer : IDisposable
     private void Send(Connection connection, SnapshotSession session, SnapshotRequest request, Deadline patience, CancellationToken stopping)
     {
         long offset = session.Resume(request.Held, request.HeldChecksum);
+        patience.Start();
         FrameBuffer frames = new(connection.Format);
         frames.Add(FrameKind.SnapshotHead, new SnapshotHead(session.Description, offset).Encode());
         connection.Send(frames.Written.Span);

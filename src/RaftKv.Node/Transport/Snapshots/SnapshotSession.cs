@@ -11,7 +11,7 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
     // The running checksum at the end of each chunk read, which takes 8 MB per terabyte. It verifies that the receiver's partial data is a prefix of
     // this snapshot.
     private readonly List<uint> _checksums = [];
-    private object? _owner;
+    private volatile object? _owner;
     private bool _disposed;
 
     public SnapshotDescription Description { get; } = reader.Description;
@@ -19,11 +19,8 @@ internal sealed class SnapshotSession(ISnapshotReader reader) : IDisposable
     /// <summary>The total length and checksum, or null until the end has been read once.</summary>
     public SnapshotEnd? End { get; private set; }
 
-    public void TakeOver(object owner)
-    {
-        lock (_lock)
-            _owner = owner;
-    }
+    /// <summary>Changes the owner without waiting for a read in flight.</summary>
+    public void TakeOver(object owner) => _owner = owner;
 
     /// <summary>Returns the offset to resume from: the end of the receiver's bytes if they are a prefix of this snapshot, and otherwise 0.</summary>
     public long Resume(SnapshotHolding held, uint checksum)

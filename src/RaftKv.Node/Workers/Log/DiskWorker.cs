@@ -102,8 +102,11 @@ internal sealed class DiskWorker
     /// <summary>Queues other work on a group's log, to run after all earlier jobs.</summary>
     public void Do(GroupLogSink group, Action work) => _jobs.Add(new LogJob(group, null, work));
 
+    /// <summary>Queues work on the whole log, to run after all earlier jobs.</summary>
+    public void Do(Action work) => _jobs.Add(new LogJob(null!, null, work));
+
     /// <summary>Tries again to reserve space for future segments; see <see cref="WriteAheadLog.LookForRoom"/>.</summary>
-    public void LookForRoom() => _jobs.Add(new LogJob(null!, null, _lookForRoom));
+    public void LookForRoom() => Do(_lookForRoom);
 
     /// <summary>Completes when all earlier jobs have finished, the queue has ended, or a write is waiting for disk space.</summary>
     /// <param name="group">The group.</param>

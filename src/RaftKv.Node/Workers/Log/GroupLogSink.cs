@@ -23,9 +23,14 @@ internal sealed class GroupLogSink(
 {
     private readonly List<Ready> _readys = [];
     private readonly PeerReads _peerReads = new(disk.Pace);
+    private WalBatch? _staged;
+
+    /// <summary>Null outside a simulation.</summary>
+    public INodeProbe? Probe { get; init; }
 
     public void Persist(Ready ready)
     {
+        Probe?.Persisting(ready);
         timer.Handed(ready);
         disk.Persist(this, ready);
     }
@@ -95,15 +100,17 @@ internal sealed class GroupLogSink(
     /// <summary>Adds a Ready to the next write. Returns true for the first one.</summary>
     public bool Take(Ready ready)
     {
+        Invariant.Check(_staged is null && (_readys.Count == 0 || ready.Number > _readys[^1].Number));
         _readys.Add(ready);
         return _readys.Count == 1;
     }
 
-    public void Stage(WalBatch batch) => store.Stage(_readys, batch);
+    public void Stage(WalBatch batch) => store.Stage(_readys, _staged = batch);
 
     /// <summary>Sends the votes and acknowledgements that waited for the write to be durable.</summary>
     public void SendPromises(ITransport transport)
     {
+        Invariant.Check(_staged is { IsDurable: true });
         foreach (Ready ready in _readys)
         {
             foreach (Message message in ready.SendAfterPersist.Span)
@@ -114,6 +121,8 @@ internal sealed class GroupLogSink(
     /// <summary>Notifies the driver that the write is durable and its messages have been sent.</summary>
     public void Written()
     {
+        Invariant.Check(_staged is { IsDurable: true });
+        _staged = null;
         long last = _readys[^1].Number;
         _readys.Clear();
         answer(new PersistedInput(last));

@@ -44,7 +44,9 @@ internal sealed class ApplyQueue : IApplySink
     // Held while a checkpoint is written and reported, and while a snapshot is installed, so that a checkpoint of the old state is never reported
     // after the installation.
     private readonly Lock _checkpointLock = new();
-    private IMachineReceiver? _receiver;
+    private readonly Lock _installLock = new();
+    private readonly IncomingSnapshots? _incoming;
+    private volatile Positions _positions;
     private bool _idles;
     private volatile bool _isHalted;
     private int _checkpointQueued;
@@ -70,12 +72,20 @@ internal sealed class ApplyQueue : IApplySink
         _applier = applier;
         (_slices, _room) = (slices, room);
         _answer = answer;
+        _positions = new Positions(machine.Applied, machine.Durable);
+        _incoming = machine is ISnapshotMachine receiving ? new IncomingSnapshots(receiving, host.WorkThreads, failed) : null;
         _jobs = new WorkQueue<ApplyJob>(host.ApplyThreads, WorkAsync, failed);
         // Does not use the host's clock, because an application's test may never advance it.
         _delay = new ApplyDelay(host.Scheduler, machine as IApplyHints, _jobs.Begin);
         if (machine.CheckpointsBesideApply)
             _checkpoints = new WorkQueue<TaskCompletionSource?>(host.CheckpointThreads, Checkpoint, failed);
     }
+
+    /// <summary>The state machine's position when it was opened or last replaced. Reading it does not call the state machine.</summary>
+    public LogPosition StartedAt => _positions.StartedAt;
+
+    /// <summary>The position of the last checkpoint. Reading it does not call the state machine.</summary>
+    public LogPosition Durable => _positions.Durable;
 
     /// <summary>How many pages wait.</summary>
     public int Waiting => _jobs.Waiting;
@@ -93,33 +103,15 @@ internal sealed class ApplyQueue : IApplySink
         await _jobs.StopAsync().ConfigureAwait(true);
         if (_checkpoints is not null)
             await _checkpoints.StopAsync().ConfigureAwait(true);
-        _receiver?.Dispose();
+        if (_incoming is not null)
+            await _incoming.StopAsync().ConfigureAwait(true);
     }
 
-    /// <summary>Opens a snapshot, between batches if necessary. Returns null if the state machine does not support snapshots.</summary>
-    public Task<IMachineSnapshot?> OpenSnapshotAsync(int activeFormat)
+    /// <summary>Runs an action on the caller's thread, while no snapshot is being installed.</summary>
+    public void DoBetweenInstalls(Action work)
     {
-        if (_machine is not ISnapshotMachine machine)
-            return Task.FromResult<IMachineSnapshot?>(null);
-        TaskCompletionSource<IMachineSnapshot?> opened = new();
-        if (machine.OpensBesideApply)
-            _host.WorkThreads.Add(Open);
-        else
-            Add(new ApplyJob(default, Open));
-        return opened.Task;
-
-        void Open()
-        {
-            try
-            {
-                opened.SetResult(machine is IFormatAwareSnapshots aware ? aware.OpenSnapshot(activeFormat) : machine.OpenSnapshot());
-            }
-            catch (Exception e)
-            {
-                // Only the requesting member is affected. If the state machine is broken, its next batch fails too.
-                opened.SetException(e);
-            }
-        }
+        lock (_installLock)
+            work();
     }
 
     /// <summary>Writes a checkpoint even if none is due. A full disk still postpones it.</summary>
@@ -175,14 +167,7 @@ internal sealed class ApplyQueue : IApplySink
         _isQuick = wasIdle && bytes <= QuickBytesMax && entries.Span is [var only] && IsQuick(only);
     }
 
-    ISnapshotSink? IApplySink.Receive(long fetch)
-    {
-        if (_machine is not ISnapshotMachine machine)
-            return null;
-        _receiver?.Dispose();
-        _receiver = machine.BeginReceive();
-        return new SnapshotIntake(_receiver, fetch, _answer);
-    }
+    ISnapshotSink? IApplySink.Receive(long fetch) => _incoming is null ? null : new SnapshotIntake(_incoming.Begin(), fetch, _answer);
 
     void IApplySink.Install(LogPosition position, LogFormat format, bool hasState) => Add(new ApplyJob(default, () =>
     {
@@ -191,10 +176,11 @@ internal sealed class ApplyQueue : IApplySink
             // First, because the machine waits for its open slices before it replaces its state.
             _slices?.Discard();
             if (hasState)
-                _receiver!.Install();
+                DoBetweenInstalls(_incoming!.Install);
+            _positions = new Positions(_machine.Applied, _machine.Durable);
             _isHalted = false;
             _applier.GoOnAfter(position.Index, format);
-            _answer(new MachineInstalledInput(_machine.Durable));
+            _answer(new MachineInstalledInput(Durable));
         }
     }));
 
@@ -294,7 +280,8 @@ internal sealed class ApplyQueue : IApplySink
             lock (_checkpointLock)
             {
                 _machine.Checkpoint();
-                _answer(new CheckpointedInput(_machine.Durable));
+                _positions = _positions with { Durable = _machine.Durable };
+                _answer(new CheckpointedInput(Durable));
             }
         }
         catch (StorageFullException e)
@@ -307,6 +294,8 @@ internal sealed class ApplyQueue : IApplySink
     }
 
     private bool IsPostponed => Volatile.Read(ref _postponedAt) is not 0 and var at && _host.Time.GetElapsedTime(at) < CheckpointPause;
+
+    private sealed record Positions(LogPosition StartedAt, LogPosition Durable);
 
     // A page of entries, or other work that runs after the pages queued before it.
     private readonly record struct ApplyJob(ReadOnlyMemory<Entry> Page, Action? Work);

@@ -12,12 +12,12 @@ namespace RaftKv.Node.Workers;
 internal sealed class GroupMachine
 {
     private readonly IStateMachine _machine;
-    private readonly Scheduler _scheduler;
     private readonly ILogSink _log;
     private readonly StatusPublisher _publisher;
     private readonly Action<NodeInput> _post;
     private readonly SliceWorker? _slices;
     private readonly ApplyQueue _queue;
+    private readonly OutgoingSnapshots? _outgoing;
 
     /// <summary>Assembles the parts without starting them.</summary>
     /// <param name="machine">The state machine.</param>
@@ -31,7 +31,7 @@ internal sealed class GroupMachine
         IStateMachine machine, RaftNodeOptions options, HostServices host, ILogSink log, StatusPublisher publisher, CommitTimer timer,
         Action<NodeInput> post)
     {
-        (_machine, _scheduler, _log, _publisher, _post) = (machine, host.Scheduler, log, publisher, post);
+        (_machine, _log, _publisher, _post) = (machine, log, publisher, post);
         _slices = machine is IAttestedMachine attested ? new SliceWorker(host, attested, post, Fail) : null;
         Room = machine is ISpaceAwareMachine aware
             ? new MachineDiskSpace(aware, host, work => _queue!.DoBetween(work), () => _queue!.RequestCheckpoint())
@@ -40,11 +40,14 @@ internal sealed class GroupMachine
         Applier = new CommandApplier(
             applied, options.NodeId, session: 0, machine.Applied.Index, options.Formats, _slices is { } slices ? slices.Open : null);
         _queue = new ApplyQueue(host, machine, Applier, _slices, Room, timer, post, FailMachine) { IsRepairable = IsRepairable };
+        _outgoing = machine is ISnapshotMachine sending ? new OutgoingSnapshots(sending, host, _queue, publisher, post, Fail) : null;
     }
 
-    public LogPosition Applied => _machine.Applied;
+    /// <inheritdoc cref="ApplyQueue.StartedAt"/>
+    public LogPosition Applied => _queue.StartedAt;
 
-    public LogPosition Durable => _machine.Durable;
+    /// <inheritdoc cref="ApplyQueue.Durable"/>
+    public LogPosition Durable => _queue.Durable;
 
     /// <summary>Whether the members' states can be compared.</summary>
     public bool IsAttested => _slices is not null;
@@ -82,24 +85,20 @@ internal sealed class GroupMachine
             Room.MakeRoom();
     }
 
+    /// <inheritdoc cref="IHostedGroup.TryRequestCheckpoint"/>
+    public bool TryRequestCheckpoint()
+    {
+        bool writesCheckpoints = GivesState || Durable != LogPosition.Zero;
+        if (writesCheckpoints)
+            _queue.RequestCheckpoint();
+        return writesCheckpoints;
+    }
+
     /// <inheritdoc cref="ApplyQueue.CheckpointAsync"/>
     public Task CheckpointAsync() => _queue.CheckpointAsync();
 
     /// <inheritdoc cref="IHostedGroup.OpenSnapshotAsync"/>
-    public async Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast)
-    {
-        IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync(_publisher.Status.ActiveFormat.Machine).ConfigureAwait(true);
-        if (snapshot is not null && snapshot.Position.Index < atLeast.Index)
-        {
-            snapshot.Dispose();
-            snapshot = await OpenNewerAsync(atLeast).ConfigureAwait(true);
-        }
-        if (snapshot is null)
-            return null;
-        ServedSnapshot served = new(snapshot, _scheduler.NextRandom(), _post);
-        _post(served);
-        return await served.Admitted.ConfigureAwait(true);
-    }
+    public Task<ISnapshotReader?> OpenSnapshotAsync(LogPosition atLeast) => _outgoing?.OpenAsync(atLeast) ?? Task.FromResult<ISnapshotReader?>(null);
 
     /// <summary>Stops all workers. They run the state machine's code, so one may throw; the rest are still stopped.</summary>
     public async Task StopAsync()
@@ -111,22 +110,11 @@ internal sealed class GroupMachine
         }
         finally
         {
+            if (_outgoing is not null)
+                await _outgoing.StopAsync().ConfigureAwait(true);
             if (_slices is not null)
                 await _slices.StopAsync().ConfigureAwait(true);
         }
-    }
-
-    // A member that rebuilds its state may have released its log beyond this member's last checkpoint, so it needs a newer one.
-    private async Task<IMachineSnapshot?> OpenNewerAsync(LogPosition atLeast)
-    {
-        if (_publisher.Status.Applied < atLeast.Index)
-            return null;
-        await _queue.CheckpointAsync().ConfigureAwait(true);
-        IMachineSnapshot? snapshot = await _queue.OpenSnapshotAsync(_publisher.Status.ActiveFormat.Machine).ConfigureAwait(true);
-        if (snapshot is null || snapshot.Position.Index >= atLeast.Index)
-            return snapshot;
-        snapshot.Dispose();
-        return null;
     }
 
     private void Fail(Exception error) => _post(new FaultInput(StopReasons.From(error)));

@@ -6,12 +6,15 @@ namespace RaftKv.Node.Workers;
 
 /// <summary>A snapshot that another member fetches. The log after it is kept meanwhile, unless the driver cancels the transfer.</summary>
 /// <param name="snapshot">The snapshot, which this instance disposes of.</param>
-/// <param name="id">Identifies it when a transfer resumes.</param>
+/// <param name="host">Provides the thread that disposes of the snapshot.</param>
 /// <param name="post">Passes an input to the driver.</param>
-internal sealed class ServedSnapshot(IMachineSnapshot snapshot, long id, Action<NodeInput> post)
+/// <param name="failed">Receives an exception from disposing.</param>
+internal sealed class ServedSnapshot(IMachineSnapshot snapshot, HostServices host, Action<NodeInput> post, Action<Exception> failed)
     : StateOpenedInput(snapshot.Position), ISnapshotReader, IVerifiableSnapshot
 {
     private readonly TaskCompletionSource<ISnapshotReader?> _admitted = new();
+    private readonly TaskCompletionSource _disposed = new();
+    private readonly long? _length = snapshot.Length;
     private SnapshotDescription? _description;
     private volatile string? _cancelled;
     private long _bytesRead;
@@ -22,6 +25,9 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, long id, Action<
 
     /// <summary>Completes with this snapshot, or with null if the log no longer reaches back to it.</summary>
     public Task<ISnapshotReader?> Admitted => _admitted.Task;
+
+    /// <summary>Completes when the state machine's snapshot has been disposed of.</summary>
+    public Task Disposed => _disposed.Task;
 
     public SnapshotDescription Description => _description!;
 
@@ -75,10 +81,10 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, long id, Action<
     {
         _description = new SnapshotDescription
         {
-            Id = id,
+            Id = host.Scheduler.NextRandom(),
             Position = Position,
             Configuration = configuration,
-            Length = snapshot.Length,
+            Length = _length,
         };
         _admitted.SetResult(this);
     }
@@ -107,9 +113,23 @@ internal sealed class ServedSnapshot(IMachineSnapshot snapshot, long id, Action<
         return true;
     }
 
+    // The last user may be the loop or a timer, which must not run the state machine's code.
     private void Release()
     {
         if (Interlocked.Decrement(ref _users) == 0)
+            host.WorkThreads.Add(DisposeSnapshot);
+    }
+
+    private void DisposeSnapshot()
+    {
+        try
+        {
             snapshot.Dispose();
+        }
+        catch (Exception e)
+        {
+            failed(e);
+        }
+        _disposed.SetResult();
     }
 }

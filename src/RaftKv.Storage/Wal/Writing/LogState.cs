@@ -24,6 +24,32 @@ internal sealed class LogState(RecoveredLog recovered)
     /// <summary>The oldest segment that recovery or a reader needs.</summary>
     public long FirstKept => Math.Min(OldestWritten, Segments[0].Header.Sequence);
 
+    /// <summary>Counts the new segments and the releases. Only these can make a relocation worthwhile.</summary>
+    public long Generation { get; private set; }
+
+    /// <summary>Returns the groups that retain sealed segments, beginning with those that retain the most.</summary>
+    public List<LogUsage> Usage(long erasedBefore)
+    {
+        Dictionary<long, long> retained = [];
+        long total = 0;
+        for (int i = Segments.Count - 2; i >= 0; i--)
+            retained[Segments[i].Header.Sequence] = total += Segments[i].Header.FileBytes;
+        return
+        [
+            .. Groups.Values.Where(group => group.OldestSegment < Segments[^1].Header.Sequence)
+                .Select(group => new LogUsage(
+                    group.Group, group.StoredBytes, retained.GetValueOrDefault(group.OldestSegment, total), group.OldestSegment < erasedBefore))
+                .OrderByDescending(static usage => usage.RetainedBytes),
+        ];
+    }
+
+    /// <summary>Makes the durable copies of a group's entries visible. The next write frees the segments of the originals.</summary>
+    public void Publish(GroupLog copy)
+    {
+        Groups[copy.Group].MoveTo(copy);
+        _hasUnwrittenRelease = true;
+    }
+
     public GroupLog Group(long number)
     {
         if (!Groups.TryGetValue(number, out GroupLog? group))
@@ -37,6 +63,7 @@ internal sealed class LogState(RecoveredLog recovered)
             return;
         GroupLog group = known ?? Group(number);
         group.ReleaseThrough(throughIndex);
+        Generation++;
         group.HasUnwrittenRelease = true;
         _hasUnwrittenRelease = true;
     }
@@ -45,6 +72,7 @@ internal sealed class LogState(RecoveredLog recovered)
     public void Enter(Segment next)
     {
         Segments.Add(next);
+        Generation++;
         _keptFrom = long.MaxValue;
     }
 
@@ -80,7 +108,7 @@ internal sealed class LogState(RecoveredLog recovered)
     {
         foreach (GroupLog group in news.Released)
             group.HasUnwrittenRelease = true;
-        _hasUnwrittenRelease |= news.Released.Count > 0;
+        _hasUnwrittenRelease |= !news.Batch.IsEmpty;
     }
 
     /// <summary>Makes durable records visible.</summary>
@@ -99,6 +127,7 @@ internal sealed class LogState(RecoveredLog recovered)
     /// <returns>Names of files that are free now.</returns>
     public List<string> Publish(LogHousekeeping news)
     {
+        Invariant.Check(news.Oldest == 0 || (news.Oldest > OldestWritten && news.Oldest <= Segments[^1].Header.Sequence));
         if (news.Oldest > 0)
             OldestWritten = news.Oldest;
         return DropSegments();

@@ -38,6 +38,9 @@ internal sealed class LogTail
     /// <summary>The header checksum of the seal of the segment before.</summary>
     public uint SealChecksum { get; private set; }
 
+    /// <summary>Whether every byte that was written is durable.</summary>
+    public bool IsFlushed => _dirtyEnd <= Position;
+
     /// <summary>Bytes of records that still fit, with room kept for the seal and the zero header after it.</summary>
     public long Room => Segment.Header.FileBytes - Position - (2 * RecordHeader.Bytes);
 
@@ -106,6 +109,8 @@ internal sealed class LogTail
     /// <param name="records">Stamped records. The last part ends with a zero header.</param>
     public void Write(int start, ReadOnlySpan<byte> records)
     {
+        // A write begins where nothing is left of a failed one, and its parts have no gaps.
+        Invariant.Check(start == 0 ? IsFlushed : _dirtyEnd == Position + start);
         _dirtyEnd = Position + start + records.Length;
         Segment.File.Write(Position + start, records);
     }
@@ -125,6 +130,7 @@ internal sealed class LogTail
     /// <summary>Durably seals this segment, and switches to the next, which is already prepared.</summary>
     public void MoveTo(Segment next, PendingGroups pending)
     {
+        Invariant.Check(IsStarted && next.Header.Sequence == Segment.Header.Sequence + 1);
         EraseLeftovers();
         WalBatch seal = new();
         seal.Add(RecordType.Seal, 0, next.Header.Sequence, 0, 0, []);

@@ -3,13 +3,14 @@ using RaftKv.Storage.Disk;
 namespace RaftKv.Storage.Wal;
 
 /// <summary>
-/// Combines the batches of all waiting callers into one write and one flush, and then publishes them to readers. Only the caller that leads the
-/// <see cref="CommitQueue"/> uses it.
+/// Combines the batches of all waiting callers into one write and one flush, and then publishes them to readers. The caller that leads the
+/// <see cref="CommitQueue"/> and a relocation take turns.
 /// </summary>
 internal sealed class LogWriter : IDisposable
 {
     private const int ApartBytesMin = 16 << 10;
 
+    private readonly Lock _writing = new();
     private readonly LogState _state;
     private readonly SegmentFiles _files;
     private readonly NextSegment _next;
@@ -42,10 +43,10 @@ internal sealed class LogWriter : IDisposable
     /// <summary>Gives every request an outcome: durable, rejected or failed.</summary>
     public void Commit(List<AppendRequest> requests)
     {
+        using Lock.Scope writing = _writing.EnterScope();
         try
         {
-            if (_failure is not null)
-                throw new StorageFailedException("The log accepts nothing further after an earlier failure; reopen it.", _failure);
+            ThrowIfFailed();
             WriteAccepted(requests);
         }
         catch (StorageException error)
@@ -64,10 +65,55 @@ internal sealed class LogWriter : IDisposable
         }
     }
 
+    /// <inheritdoc cref="SegmentLog.Relocate"/>
+    public void Relocate(IEnumerable<long> groups)
+    {
+        using Lock.Scope writing = _writing.EnterScope();
+        ThrowIfFailed();
+        try
+        {
+            WriteCopies(groups);
+        }
+        catch (Exception error) when (error is StorageFailedException or not StorageException)
+        {
+            _failure = new StorageFailedException(error.Message, error);
+            throw;
+        }
+    }
+
     /// <summary>Makes the next write begin a segment in a newly created file. The request is dropped if that write fails. Thread-safe.</summary>
     public void RequestNewFile() => _wantsNewFile = true;
 
     public void Dispose() => _next.Dispose();
+
+    private void ThrowIfFailed()
+    {
+        if (_failure is not null)
+            throw new StorageFailedException("The log accepts nothing further after an earlier failure; reopen it.", _failure);
+    }
+
+    // The originals need no pins, because only a write frees segments.
+    private void WriteCopies(IEnumerable<long> groups)
+    {
+        List<GroupLog> sources;
+        _pending.Clear();
+        lock (_state.Gate)
+        {
+            sources = [.. groups.Select(group => _state.Groups[group].CopyLocations()).Where(static group => !group.IsEmpty)];
+            sources.ForEach(source => _pending.Add(source.Group));
+        }
+        int size = checked((int)sources.Sum(static source => source.StoredBytes));
+        _tail.EraseLeftovers();
+        MakeRoom(size);
+        if (!_tail.IsStarted)
+            WriteAlone(StartBlock());
+        EntryCopier copier = new(_tail, _pending, size);
+        List<GroupLog> copies = sources.ConvertAll(copier.Copy);
+        copier.Commit();
+        Invariant.Check(_tail.IsFlushed);
+        lock (_state.Gate)
+            copies.ForEach(_state.Publish);
+    }
 
     private void WriteAccepted(List<AppendRequest> requests)
     {
@@ -120,10 +166,7 @@ internal sealed class LogWriter : IDisposable
             size += batch.EncodedBytes;
         if (_wantsNewFile)
             MoveToNewFile(size);
-        if (!_tail.IsStarted && size + StartBlock().EncodedBytes > _tail.Room)
-            WriteAlone(StartBlock());
-        if (_tail.IsStarted && size > _tail.Room)
-            MoveToNextSegment(size + StartBlock().EncodedBytes);
+        MakeRoom(size);
         if (!news.Batch.IsEmpty)
             _batches.Insert(0, news.Batch);
         if (!_tail.IsStarted)
@@ -133,6 +176,8 @@ internal sealed class LogWriter : IDisposable
             WriteApart(position);
         else
             WriteTogether(position);
+        // Segments are freed only after the record that releases them is durable.
+        Invariant.Check(_tail.IsFlushed && _tail.Position >= position + size);
         List<string> freed;
         lock (_state.Gate)
             freed = _state.Publish(news);
@@ -141,13 +186,28 @@ internal sealed class LogWriter : IDisposable
             _next.Begin(_tail.Segment.Header.Sequence + 1, _options.PreparesInline);
     }
 
+    private void MakeRoom(long size)
+    {
+        if (!_tail.IsStarted && size + StartBlock().EncodedBytes > _tail.Room)
+            WriteAlone(StartBlock());
+        if (_tail.IsStarted && size > _tail.Room)
+            MoveToNextSegment(size + StartBlock().EncodedBytes);
+    }
+
+    // Called under the gate. Readers must never see a record that a crash could still lose.
+    private void Publish(long position, ReadOnlySpan<byte> records)
+    {
+        Invariant.Check(_tail.IsFlushed && position + records.Length <= _tail.Position);
+        _state.Publish(_tail.Segment, position, records);
+    }
+
     private void WriteTogether(long position)
     {
         Span<byte> encoded = Gather();
         Span<byte> records = encoded[..^RecordHeader.Bytes];
         _tail.Commit(encoded, _tail.Stamp(records, _batchEnds, _pending, 0, _tail.Chain));
         lock (_state.Gate)
-            _state.Publish(_tail.Segment, position, records);
+            Publish(position, records);
     }
 
     // Writes large batches from their own buffers, because an extra system call for each costs less than a copy.
@@ -171,7 +231,7 @@ internal sealed class LogWriter : IDisposable
         {
             foreach (WalBatch batch in _batches)
             {
-                _state.Publish(_tail.Segment, position, batch.EncodedWithTerminator[..^RecordHeader.Bytes]);
+                Publish(position, batch.EncodedWithTerminator[..^RecordHeader.Bytes]);
                 position += batch.EncodedBytes;
             }
         }

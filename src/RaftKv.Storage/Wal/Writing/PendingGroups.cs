@@ -7,6 +7,9 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
 
     public void Clear() => _pending.Clear();
 
+    /// <summary>Adds a group whose bounds the write does not change.</summary>
+    public void Add(long number) => Get(number);
+
     /// <summary>Adds a batch, or returns the reason that it is invalid. After a rejection, the caller must rebuild the pending state.</summary>
     public string? TryAdd(WalBatch batch)
     {

@@ -1,5 +1,4 @@
 using RaftKv.Node.Transport;
-using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Storage;
 using RaftKv.Testing.World;
@@ -19,6 +18,9 @@ internal sealed class SimulatedSnapshotFetch(
     private const long RetryMicros = 100_000;
     private const long SilenceMicros = 2_000_000;
     private const long StallMicros = 30_000_000;
+
+    // Only a paused sender takes this long to open a snapshot. The real transport detects such a sender with a second connection.
+    private const long FrozenMicros = 10_000_000;
 
     private long? _heldId;
     private long _heldBytes;
@@ -72,7 +74,7 @@ internal sealed class SimulatedSnapshotFetch(
             if (TakeAwaited())
                 Retry();
         }
-        events.After((long)HostSnapshots.Patience.TotalMicroseconds, Fail);
+        events.After(FrozenMicros, Fail);
         source.OpenSnapshot(Group, order.AtLeast, opened => Opened(opened, TakeAwaited()), Fail);
     }
 

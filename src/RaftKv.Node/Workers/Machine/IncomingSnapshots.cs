@@ -1,0 +1,115 @@
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Node.Workers;
+
+/// <summary>
+/// Owns a state machine's snapshot receiver. The loop begins and abandons fetches without waiting, so a transport may still be writing for an
+/// abandoned one. This class lets one call run at a time, and rejects those of abandoned fetches.
+/// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "StopAsync disposes of the receiver.")]
+internal sealed class IncomingSnapshots
+{
+    private readonly ISnapshotMachine _machine;
+    private readonly Action<Exception> _failed;
+    private readonly WorkQueue<Fetch> _begun;
+
+    // Held during every call to the state machine. The loop never takes it.
+    private readonly Lock _calling = new();
+    private volatile Fetch? _current;
+    private (Fetch Fetch, IMachineReceiver Receiver)? _open;
+
+    public IncomingSnapshots(ISnapshotMachine machine, Executor threads, Action<Exception> failed)
+    {
+        (_machine, _failed) = (machine, failed);
+        _begun = new WorkQueue<Fetch>(threads, fetches => Prepare(fetches[^1]), failed);
+    }
+
+    /// <summary>Abandons the current fetch, and returns the receiver of a new one. Does not call the state machine.</summary>
+    public IMachineReceiver Begin()
+    {
+        Fetch fetch = _current = new Fetch(this);
+        _begun.Add(fetch);
+        return fetch;
+    }
+
+    /// <summary>Installs the snapshot of the current fetch.</summary>
+    public void Install() => _current!.Install();
+
+    /// <summary>Waits for the call in flight, and disposes of the receiver.</summary>
+    public async Task StopAsync()
+    {
+        _current = null;
+        await _begun.StopAsync().ConfigureAwait(true);
+        lock (_calling)
+            Close();
+    }
+
+    // Frees the files of the abandoned fetch, even if the new one never receives anything.
+    private void Prepare(Fetch fetch)
+    {
+        lock (_calling)
+            TryOpen(fetch);
+    }
+
+    private IMachineReceiver? TryOpen(Fetch fetch)
+    {
+        if (_current != fetch)
+            return null;
+        try
+        {
+            if (_open?.Fetch != fetch)
+            {
+                Close();
+                _open = (fetch, _machine.BeginReceive());
+            }
+            return _open!.Value.Receiver;
+        }
+        catch (Exception failure)
+        {
+            _failed(failure);
+            throw;
+        }
+    }
+
+    private void Close()
+    {
+        IMachineReceiver? receiver = _open?.Receiver;
+        _open = null;
+        receiver?.Dispose();
+    }
+
+    private sealed class Fetch(IncomingSnapshots owner) : IMachineReceiver
+    {
+        private IMachineReceiver Receiver => owner.TryOpen(this) ?? throw new OperationCanceledException("the fetch was cancelled");
+
+        public void Begin(long? length)
+        {
+            lock (owner._calling)
+                Receiver.Begin(length);
+        }
+
+        public void Write(long offset, ReadOnlySpan<byte> bytes)
+        {
+            lock (owner._calling)
+                Receiver.Write(offset, bytes);
+        }
+
+        public void Verify()
+        {
+            lock (owner._calling)
+                Receiver.Verify();
+        }
+
+        public void Install()
+        {
+            lock (owner._calling)
+                Receiver.Install();
+        }
+
+        public void Dispose()
+        {
+            // The owner disposes of the receiver when the next fetch begins, or when the group stops.
+        }
+    }
+}

@@ -1,0 +1,67 @@
+namespace RaftKv.Storage.Wal;
+
+/// <summary>
+/// Writes groups' entries to the end of the log again, in bounded memory. To recovery, the first copy truncates its group and the others follow it.
+/// So all copies form one batch: a crash between two batches would lose acknowledged entries.
+/// </summary>
+internal sealed class EntryCopier(LogTail tail, PendingGroups pending, int totalBytes)
+{
+    private const int PieceBytes = 64 << 10;
+
+    private byte[] _piece = new byte[PieceBytes];
+    private uint _chain = tail.Chain;
+    private int _written;
+
+    /// <summary>Writes a group's entries without flushing them, and returns their new locations.</summary>
+    /// <exception cref="StorageCorruptException">An entry is damaged.</exception>
+    public GroupLog Copy(GroupLog source)
+    {
+        GroupLog copy = new(source.Group);
+        for (long first = source.First; first <= source.Last; first = copy.Last + 1)
+        {
+            Span<byte> records = ReadAdjacent(source, first);
+            for ((long index, int offset) = (first, 0); offset < records.Length; index++)
+            {
+                EntryLocation location = source.Locate(index);
+                Span<byte> record = records.Slice(offset, RecordHeader.SizeOf(location.Length));
+                RecordHeader header = EntryReader.Verify(location, record, source.Group, index) with { Type = RecordType.Entry };
+                header.Write(record);
+                copy.Add(tail.Segment, index, header.Tag, tail.Position + _written + offset, header.Length);
+                offset += record.Length;
+            }
+            _chain = tail.Stamp(records, [totalBytes - _written], pending, _written, _chain);
+            tail.Write(_written, records);
+            _written += records.Length;
+        }
+        return copy;
+    }
+
+    /// <summary>Makes all copies durable.</summary>
+    public void Commit()
+    {
+        Invariant.Check(_written == totalBytes);
+        tail.Write(_written, new byte[RecordHeader.Bytes]);
+        tail.Commit(_written, _chain);
+    }
+
+    // Reads one record, and those of the next entries that directly follow it.
+    private Span<byte> ReadAdjacent(GroupLog source, long first)
+    {
+        EntryLocation start = source.Locate(first);
+        if (start.Length == EntryLocation.Hole)
+            throw new StorageCorruptException(start.Segment.Name, start.Offset, $"entry {first} of group {source.Group} is lost");
+        int bytes = RecordHeader.SizeOf(start.Length);
+        for (long index = first + 1; index <= source.Last; index++)
+        {
+            EntryLocation next = source.Locate(index);
+            bool follows = next.Length != EntryLocation.Hole && next.Segment == start.Segment && next.Offset == start.Offset + bytes;
+            if (!follows || RecordHeader.SizeOf(next.Length) > PieceBytes - bytes)
+                break;
+            bytes += RecordHeader.SizeOf(next.Length);
+        }
+        if (_piece.Length < bytes)
+            _piece = GC.AllocateUninitializedArray<byte>(bytes);
+        start.Segment.File.ReadExactly(start.Offset, _piece.AsSpan(0, bytes));
+        return _piece.AsSpan(0, bytes);
+    }
+}
