@@ -38,9 +38,9 @@ internal sealed class Bank : IAsyncDisposable
                 Members = addresses.Select((address, place) => (Id: new NodeId(place + 1), address))
                     .ToDictionary(member => member.Id, member => (EndPoint)member.address),
             };
-            LedgerMachine? ledger = null;
-            RaftNode node = await RaftNode.StartAsync(options, place => ledger = new LedgerMachine(place, transfersPerCheckpoint: 100));
-            bank._members.Add((node, ledger!));
+            // Far below the default, so that this short run writes checkpoints.
+            LedgerMachine ledger = new() { CheckpointBytes = 10_000 };
+            bank._members.Add((await RaftNode.StartAsync(options, ledger), ledger));
         }
         return bank;
     }

@@ -107,7 +107,8 @@ public sealed class NodeHost : IAsyncDisposable
         GroupId group, IReadOnlyCollection<NodeId> members, IStateMachine machine, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        return OpenGroupAsync(group, members, _ => machine, cancellationToken);
+        return OpenGroupAsync(
+            group, members, machine is InMemoryStateMachine ? _parts.Machine(group, _ => machine) : _ => machine, cancellationToken);
     }
 
     /// <summary>Starts a group with a state machine that keeps its files in the host's directory.</summary>

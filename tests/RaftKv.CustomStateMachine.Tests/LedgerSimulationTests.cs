@@ -12,9 +12,9 @@ public sealed class LedgerSimulationTests
 
     [Long]
     [Fact]
-    public void The_simulator_finds_a_missing_flush_and_prints_the_shortest_failing_scenario()
+    public void The_simulator_finds_a_bug_in_loading_and_prints_the_shortest_failing_scenario()
     {
-        Simulation simulation = new(() => new LedgerWorkload(forgetsFlush: true));
+        Simulation simulation = new(() => new LedgerWorkload(hasBug: true));
 
         SimulationException found = Assert.Throws<SimulationException>(() => simulation.Check(1, 100));
 

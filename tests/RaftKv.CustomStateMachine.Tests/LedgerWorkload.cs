@@ -6,9 +6,10 @@ using RaftKv.Testing.Scenarios;
 namespace RaftKv.CustomStateMachine.Tests;
 
 /// <summary>The ledger in the simulated world: what to open, what a client does, what must hold.</summary>
-internal sealed class LedgerWorkload(bool forgetsFlush = false) : MachineWorkload<LedgerMachine>
+internal sealed class LedgerWorkload(bool hasBug = false) : MachineWorkload<LedgerMachine>
 {
-    protected override LedgerMachine Open(IStorageDirectory directory) => new(directory, transfersPerCheckpoint: 20, forgetsFlush);
+    protected override LedgerMachine Open(IStorageDirectory directory) =>
+        hasBug ? new LoadOnceLedger { CheckpointBytes = 2000 } : new LedgerMachine { CheckpointBytes = 2000 };
 
     protected override Task ActAsync(SimulatedClient<LedgerMachine> client)
     {
@@ -22,4 +23,17 @@ internal sealed class LedgerWorkload(bool forgetsFlush = false) : MachineWorkloa
         Assert.Equal(LedgerMachine.Accounts * LedgerMachine.OpeningBalance, machine.Audit().Sum());
 
     protected override string Fingerprint(LedgerMachine machine) => $"{machine.Applied}: {string.Join(' ', machine.Audit())}";
+
+    // A deliberate bug: it assumes that Load is called only at the start. That works until a member that has restarted needs another member's state.
+    private sealed class LoadOnceLedger : LedgerMachine
+    {
+        private bool _isLoaded;
+
+        protected override void Load(Stream source)
+        {
+            if (!_isLoaded)
+                base.Load(source);
+            _isLoaded = true;
+        }
+    }
 }

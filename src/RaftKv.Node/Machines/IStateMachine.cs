@@ -4,7 +4,7 @@ namespace RaftKv.Node;
 
 /// <summary>
 /// A deterministic state machine that applies committed commands. The node calls it from one thread at a time. The same commands in the same order
-/// must produce the same state on every member.
+/// must produce the same state on every member. For a state that fits in memory, derive from <see cref="InMemoryStateMachine"/>.
 /// </summary>
 /// <remarks>
 /// An in-memory state machine starts at <see cref="LogPosition.Zero"/> and is rebuilt from the log. An on-disk one reports the position of its last

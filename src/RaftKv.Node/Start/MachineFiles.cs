@@ -52,7 +52,9 @@ public static class MachineFiles
     {
         try
         {
-            return open(files);
+            IStateMachine machine = open(files);
+            (machine as InMemoryStateMachine)?.Open(files);
+            return machine;
         }
         catch
         {

@@ -112,6 +112,7 @@ internal sealed class GroupMachine
         {
             if (_outgoing is not null)
                 await _outgoing.StopAsync().ConfigureAwait(true);
+            (_machine as InMemoryStateMachine)?.Close();
             if (_slices is not null)
                 await _slices.StopAsync().ConfigureAwait(true);
         }

@@ -1,0 +1,154 @@
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Disk;
+
+namespace RaftKv.Node;
+
+/// <summary>
+/// The files of an <see cref="InMemoryStateMachine"/>. A checkpoint is written or received under a temporary name and then renamed, so a crash leaves
+/// the old one or the new one. A snapshot is the checkpoint file itself, which stays readable after it is replaced.
+/// </summary>
+internal sealed class CheckpointFiles
+{
+    private const string Name = "checkpoint";
+    private const string WrittenName = "checkpoint.new";
+    private const string ReceivedName = "checkpoint.received";
+
+    private readonly Action<CheckpointReader> _load;
+    private volatile bool _isIntact;
+
+    /// <summary>Opens a directory, and loads its checkpoint if there is one.</summary>
+    /// <param name="directory">The directory.</param>
+    /// <param name="load">Replaces the state. It is called only for a file that has been verified.</param>
+    public CheckpointFiles(IStorageDirectory directory, Action<CheckpointReader> load)
+    {
+        (Directory, _load) = (directory, load);
+        Delete(WrittenName);
+        Delete(ReceivedName);
+        if (!directory.Exists(Name))
+            return;
+        // A killed process may have left the rename unflushed, and the log is about to be released up to this checkpoint.
+        directory.Flush();
+        using IStorageFile file = directory.Open(Name);
+        CheckpointReader.Verify(file);
+        (Durable, Bytes, _isIntact) = (Load(file), file.Length, true);
+    }
+
+    public IStorageDirectory Directory { get; }
+
+    /// <summary>The last command that the checkpoint includes.</summary>
+    public LogPosition Durable { get; private set; }
+
+    /// <summary>The checkpoint's size.</summary>
+    public long Bytes { get; private set; }
+
+    /// <summary>Whether there is a checkpoint, and no transfer has failed to read it.</summary>
+    public bool IsIntact => _isIntact && Directory.Exists(Name);
+
+    /// <exception cref="StorageFullException">The disk is full. The previous checkpoint is intact.</exception>
+    public void Write(CheckpointHeader header, Action<Stream> save)
+    {
+        long bytes;
+        try
+        {
+            using IStorageFile file = TemporaryFile.Create(Directory, WrittenName);
+            bytes = CheckpointWriter.Write(file, header, save);
+        }
+        catch (StorageFullException)
+        {
+            // The log needs the space.
+            Delete(WrittenName);
+            throw;
+        }
+        Commit(WrittenName, header.Position, bytes);
+    }
+
+    public IMachineSnapshot OpenSnapshot() => new Snapshot(this, Directory.Open(Name), Durable, Bytes);
+
+    public IMachineReceiver BeginReceive() => new Receiver(this);
+
+    private LogPosition Load(IStorageFile file)
+    {
+        using CheckpointReader reader = new(file);
+        _load(reader);
+        return reader.Header.Position;
+    }
+
+    private void Commit(string temporary, LogPosition position, long bytes)
+    {
+        TemporaryFile.Commit(Directory, temporary, Name, replaces: true);
+        (Durable, Bytes, _isIntact) = (position, bytes, true);
+    }
+
+    private void Delete(string name)
+    {
+        if (Directory.Exists(name))
+            Directory.Delete(name);
+    }
+
+    // Checks the bytes while it sends them. If they are damaged, the next snapshot is saved from memory again.
+    private sealed class Snapshot(CheckpointFiles files, IStorageFile file, LogPosition position, long length) : IMachineSnapshot
+    {
+        private long _checked;
+        private uint _checksum;
+
+        public LogPosition Position => position;
+
+        public long? Length => length;
+
+        public int Read(long offset, Span<byte> destination)
+        {
+            Span<byte> piece = destination[..(int)Math.Min(destination.Length, length - offset)];
+            try
+            {
+                file.ReadExactly(offset, piece);
+                long end = Math.Min(offset + piece.Length, length - CheckpointHeader.ChecksumBytes);
+                if (end > _checked)
+                    (_checksum, _checked) = (Crc32C.Compute(_checksum, piece[(int)(_checked - offset)..(int)(end - offset)]), end);
+                if (offset + piece.Length == length)
+                    CheckpointReader.RequireChecksum(file, _checksum);
+                return piece.Length;
+            }
+            catch (StorageException)
+            {
+                files._isIntact = false;
+                throw;
+            }
+        }
+
+        public void Dispose() => file.Dispose();
+    }
+
+    private sealed class Receiver(CheckpointFiles files) : IMachineReceiver
+    {
+        private IStorageFile? _file;
+
+        public void Begin(long? length)
+        {
+            Dispose();
+            _file = TemporaryFile.Create(files.Directory, ReceivedName);
+        }
+
+        public void Write(long offset, ReadOnlySpan<byte> bytes) => _file!.Write(offset, bytes);
+
+        public void Verify()
+        {
+            _file!.Flush();
+            CheckpointReader.Verify(_file);
+        }
+
+        // Loads before it renames, so that a state that this build cannot load does not replace the checkpoint that it can.
+        public void Install()
+        {
+            (LogPosition position, long bytes) = (files.Load(_file!), _file!.Length);
+            Dispose();
+            files.Commit(ReceivedName, position, bytes);
+        }
+
+        public void Dispose()
+        {
+            _file?.Dispose();
+            _file = null;
+        }
+    }
+}

@@ -1,0 +1,63 @@
+using System.Runtime.ExceptionServices;
+
+namespace RaftKv.Node;
+
+/// <summary>
+/// A forward-only stream that the application's code gets. That code may catch or wrap the disk's exceptions, so the stream remembers the first one.
+/// Disposing of the stream does nothing.
+/// </summary>
+internal abstract class CheckpointStream : Stream
+{
+    protected const int BufferBytes = 64 * 1024;
+
+    private ExceptionDispatchInfo? _failure;
+
+    public override bool CanRead => false;
+
+    public override bool CanWrite => false;
+
+    public override bool CanSeek => false;
+
+    public override long Length => throw new NotSupportedException("The stream of a checkpoint cannot seek.");
+
+    public override long Position
+    {
+        get => Length;
+        set => SetLength(value);
+    }
+
+    public override long Seek(long offset, SeekOrigin origin) => Length;
+
+    public override void SetLength(long value) => _ = Length;
+
+    public override int Read(byte[] buffer, int offset, int count) =>
+        CanRead ? Read(buffer.AsSpan(offset, count)) : throw new NotSupportedException("Save cannot read its stream.");
+
+    public override void Write(byte[] buffer, int offset, int count) =>
+        Write(CanWrite ? buffer.AsSpan(offset, count) : throw new NotSupportedException("Load cannot write to its stream."));
+
+    public override void Flush()
+    {
+        // A checkpoint is flushed once, when it is complete.
+    }
+
+    /// <summary>Throws the disk's exception, if there was one.</summary>
+    public void ThrowIfFailed() => _failure?.Throw();
+
+    /// <summary>Fills or empties the buffer.</summary>
+    protected void Transfer()
+    {
+        ThrowIfFailed();
+        try
+        {
+            TransferBuffer();
+        }
+        catch (Exception failure)
+        {
+            _failure = ExceptionDispatchInfo.Capture(failure);
+            throw;
+        }
+    }
+
+    protected abstract void TransferBuffer();
+}
