@@ -23,6 +23,7 @@ internal sealed class LivenessPhase(
     /// <summary>Heals a quorum and then all members, and requires progress and convergence.</summary>
     public void Demand()
     {
+        run.Cluster.AreExtraGroupsEnding = true;
         run.Cluster.Network.Heal();
         run.Cluster.Network.Bandwidth.Restore();
         run.Cluster.Network.Faults = Network.NetworkFaults.None;
@@ -71,6 +72,7 @@ internal sealed class LivenessPhase(
     // know the cluster's identity.
     private bool IsSettled() => !atlas.IsChanging && !atlas.Awaited.Any(atlas.IsMember)
         && run.Cluster.Nodes.All(node => !node.IsWorking || atlas.IsMember(node.Id))
+        && run.Cluster.Nodes.All(node => !node.IsWorking || node.ExtraGroups.All(static group => group.IsDone))
         && (AreSomeDown() || run.Cluster.Nodes.All(node => !node.IsWorking || node.Driver!.ActiveFormat == node.Speaks.Max))
         && (AreSomeDown() || IsIdentified([.. run.Cluster.Nodes.Where(node => node.IsWorking).Select(node => node.Driver!.Status.Configuration)]));
 

@@ -1,3 +1,4 @@
+using RaftKv.Node.Workers;
 using RaftKv.Raft;
 using RaftKv.Testing.World;
 
@@ -79,8 +80,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     /// <summary>Continues under the same conditions until every client has completed one more request, and all damage is repaired.</summary>
     public void Finish()
     {
-        _isEnding = true;
-        while (_clients > 0 || _damage.Count > 0)
+        _isEnding = _cluster.AreExtraGroupsEnding = true;
+        while (_clients > 0 || _damage.Count > 0 || HealthyExtraGroups().Any(static extra => !extra.Group.IsDone))
         {
             run.Run(ScenarioRun.PollMicros);
             Check();
@@ -112,8 +113,17 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         _clients--;
     }
 
+    private IEnumerable<(NodeId Member, ExtraGroup Group)> HealthyExtraGroups() =>
+        _cluster.Nodes.Where(node => node.IsWorking && !_faulty.Contains(node.Id))
+            .SelectMany(node => node.ExtraGroups, (node, group) => (node.Id, group));
+
     private void CheckRequests()
     {
+        foreach ((NodeId member, ExtraGroup group) in HealthyExtraGroups())
+        {
+            if (_cluster.NowMicros - group.WaitingSinceMicros > PatienceMicros)
+                throw Violation($"a write to group {group.Id} at member {member} has not completed within {PatienceMicros / 1_000_000} s");
+        }
         foreach ((NodeId member, long since) in _waitingSince)
         {
             if (_cluster.NowMicros - since <= PatienceMicros)
@@ -187,6 +197,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         long segmentBytes = _cluster.Options.SegmentBytes;
         long batchBytes = scenario.FlushMicrosMax == 0 ? 0 : ProgressScenarios.BulkBytesDuring(scenario.FlushMicrosMax) + segmentBytes;
         long logBytesMax = _cluster.Options.LogBytesKeptMax + (SegmentsMax * segmentBytes) + (SlowBatches * batchBytes);
+        if (scenario.ExtraGroups > 0)
+            logBytesMax *= LogCompactor.GainMin;
         foreach (SimulatedNode node in _cluster.Nodes.Take(scenario.Members).Where(node => !_faulty.Contains(node.Id)))
         {
             if (!node.HasLogStore && node.Disk.BytesUnder("wal/") is var log && log > logBytesMax)

@@ -60,6 +60,8 @@ internal sealed class ProgressScenarios
         // With TightBudget, requests time out after a second, which is too short for slow disks.
         scenario.StoreFeatures &= ~StoreFeatures.TightBudget;
         scenario.DemandsProgress = true;
+        SplittableRandom groups = new SplittableRandom(seed).Fork("groups");
+        scenario.ExtraGroups = groups.Chance(0.3) ? 4 + groups.Next(8) : 0;
         return scenario;
     }
 

@@ -48,6 +48,9 @@ public sealed class Scenario
     /// <summary>The optional features and limits that are enabled. The text form is <c>layers</c> with the sum of the flags.</summary>
     internal StoreFeatures StoreFeatures { get; set; }
 
+    /// <inheritdoc cref="SimulatedClusterOptions.ExtraGroups"/>
+    internal int ExtraGroups { get; set; }
+
     /// <summary>Whether <see cref="ProgressCheck"/> runs. The faults must then leave a quorum unaffected. As text it is <c>progress 1</c>.</summary>
     internal bool DemandsProgress { get; set; }
 
@@ -67,6 +70,7 @@ public sealed class Scenario
         Seed = Seed,
         Members = Members,
         StoreFeatures = StoreFeatures,
+        ExtraGroups = ExtraGroups,
         DemandsProgress = DemandsProgress,
         RunMicros = runMicros,
         Build = Build,
@@ -83,6 +87,8 @@ public sealed class Scenario
         text.Append(CultureInfo.InvariantCulture, $"{Header}\nseed {Seed}\nmembers {Members}\nrun {RunMicros}\n");
         if (Build != Builds.First)
             text.Append(CultureInfo.InvariantCulture, $"build {Build}\n");
+        if (ExtraGroups > 0)
+            text.Append(CultureInfo.InvariantCulture, $"groups {ExtraGroups}\n");
         if (StoreFeatures != StoreFeatures.None)
             text.Append(CultureInfo.InvariantCulture, $"layers {(int)StoreFeatures}\n");
         if (DemandsProgress)
@@ -119,7 +125,7 @@ public sealed class Scenario
                 hasHeader = true;
             else if (words is ["at", var at, var what] && long.TryParse(at, CultureInfo.InvariantCulture, out long micros))
                 steps.Add(new ScenarioStep(micros, what));
-            else if (words is ["seed" or "members" or "run" or "layers" or "build" or "attests" or "holds" or "window" or "progress", _])
+            else if (words is ["seed" or "members" or "run" or "layers" or "groups" or "build" or "attests" or "holds" or "window" or "progress", _])
                 settings[words[0]] = words[1];
             else
                 throw new FormatException($"Line {i + 1}: '{line}' is neither a setting nor a step.");
@@ -129,6 +135,7 @@ public sealed class Scenario
             Seed = Setting<ulong>(settings, "seed"),
             Members = Setting<int>(settings, "members"),
             StoreFeatures = settings.ContainsKey("layers") ? (StoreFeatures)Setting<int>(settings, "layers") : StoreFeatures.None,
+            ExtraGroups = settings.ContainsKey("groups") ? Setting<int>(settings, "groups") : 0,
             DemandsProgress = settings.ContainsKey("progress") && Setting<int>(settings, "progress") != 0,
             RunMicros = Setting<long>(settings, "run"),
             Build = settings.ContainsKey("build") ? Setting<int>(settings, "build") : Builds.First,

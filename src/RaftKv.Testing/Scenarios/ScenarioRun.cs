@@ -45,6 +45,7 @@ internal sealed class ScenarioRun : IDisposable
             AttestationTicks = scenario.AttestationTicks,
             RaisesFormat = !scenario.HoldsFormat,
             EntryWindowBytes = scenario.EntryWindowBytes,
+            ExtraGroups = scenario.ExtraGroups,
             ReleaseEntriesMin = 8,
             RequestTicks = (int)Math.Max(50, PatientRequestMicros / 100_000),
             // With a short log, a member that misses a few writes needs a snapshot. With a long log, every returning member can catch up from the

@@ -14,6 +14,7 @@ internal sealed class ClusterChecks
     private readonly List<(Term Term, byte[]? Payload)> _applied = [];
     private readonly List<(Term Term, LogIndex Commit)> _seen = [];
     private readonly SingleClusterCheck _oneCluster = new();
+    private readonly Dictionary<(GroupId Group, long Disk, long Count), uint> _hashes = [];
 
     public DisruptiveElectionCheck Elections { get; } = new();
 
@@ -43,6 +44,10 @@ internal sealed class ClusterChecks
         if (known.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(known.Payload))
             throw new SimulationException($"Member {member} applied another command at {command.Position} than was applied before.");
     }
+
+    /// <summary>State Machine Safety for an <see cref="ExtraGroup"/>: whether the same number of commands has always given this hash.</summary>
+    public bool Agrees(GroupId group, long disk, long count, uint hash) =>
+        _hashes.TryAdd((group, disk, count), hash) || _hashes[(group, disk, count)] == hash;
 
     /// <summary>The newest log format that any member has seen.</summary>
     public LogFormat NewestFormat { get; private set; } = LogFormat.First;

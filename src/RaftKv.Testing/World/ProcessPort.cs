@@ -22,7 +22,8 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
 
     public void Send(Message message)
     {
-        cluster.Checks.Elections.Sends(message);
+        if (message.Group == default)
+            cluster.Checks.Elections.Sends(message);
         process.CheckPromise(message);
         Network?.Send(message);
     }
@@ -30,7 +31,7 @@ internal sealed class ProcessPort(SimulatedCluster cluster, SimulatedNode node, 
     public void Announce(GroupId group, LogIndex applied)
     {
         foreach (NodeId other in _peers)
-            Network?.SendProgress(node.Id, other, applied);
+            Network?.SendProgress(node.Id, other, group, applied);
     }
 
     public void UpdatePeers(IReadOnlyDictionary<NodeId, EndPoint> peers) => _peers = [.. peers.Keys.Where(peer => peer != node.Id).Order()];

@@ -78,6 +78,9 @@ public sealed class SimulatedCluster
     /// <summary>The first violation that a check found inside the runtime. It is thrown at the end of the step.</summary>
     internal Exception? Violation { get; set; }
 
+    /// <summary>Whether the client of each <see cref="ExtraGroup"/> makes its last write, even if the group was quiet.</summary>
+    internal bool AreExtraGroupsEnding { get; set; }
+
     internal EventQueue Events { get; } = new();
 
     internal ClusterChecks Checks { get; } = new();

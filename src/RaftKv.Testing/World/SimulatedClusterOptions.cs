@@ -75,6 +75,9 @@ public sealed class SimulatedClusterOptions
 
     internal const long UsualEntryWindowBytes = 1L << 20;
 
+    /// <summary>How many <see cref="ExtraGroup"/>s share the process of each initial member.</summary>
+    internal int ExtraGroups { get; init; }
+
     /// <summary>With <see cref="Voters"/>, the ordinal of each member's pod.</summary>
     internal Func<NodeId, int?>? OrdinalOf { get; init; }
 
@@ -83,7 +86,7 @@ public sealed class SimulatedClusterOptions
 
     /// <summary>The options of a member's process. Timeouts that this class does not set have their default number of ticks.</summary>
     internal RaftNodeOptions ForNode(
-        SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeProbe probe, Func<TransportSetup, ITransport> openTransport)
+        SimulatedNode node, bool isInitial, TimeProvider scheduler, INodeProbe? probe, Func<TransportSetup, ITransport>? openTransport)
     {
         TimeSpan tick = TimeSpan.FromMicroseconds(TickMicros);
         TimeSpan Scaled(TimeSpan usual) => tick * (usual / NodeDefaults.TickInterval);

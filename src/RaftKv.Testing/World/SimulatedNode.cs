@@ -71,6 +71,8 @@ public sealed class SimulatedNode : INetworkMember
 
     internal RaftCore? Core => _process?.Core;
 
+    internal IReadOnlyList<ExtraGroup> ExtraGroups => _process?.ExtraGroups ?? [];
+
     /// <summary>Whether the member's log is in a <see cref="SimulatedLogStore"/>.</summary>
     internal bool HasLogStore => _cluster.Options.HasLogStores && Id.Value % 3 != 0;
 
@@ -271,6 +273,8 @@ public sealed class SimulatedNode : INetworkMember
     internal void Take(NodeInput input) => _process?.Take(input);
 
     void INetworkMember.Take(NodeInput input) => Take(input);
+
+    void INetworkMember.Take(GroupId group, NodeInput input) => _process?.Take(group, input);
 
     void INetworkMember.Receive(Message message) => _process?.Receive(message);
 

@@ -52,7 +52,16 @@ internal sealed class SimulatedProcess
         _host.Metrics.Dispose();
         _group = new GroupParts(default, options.AllMembers(), options, _host, store => Machine = OpenMachine(store, directory), ownsHost: true);
         Requests = new SimulatedRequests(cluster, node, this, new RaftNode(options, _group), random.Fork("requests"));
+        for (int number = 0; isInitial && number < cluster.Options.ExtraGroups; number++)
+        {
+            RaftNodeOptions unprobed = cluster.Options.ForNode(node, isInitial, Scheduler, probe: null, openTransport: null);
+            ExtraGroups.Add(new ExtraGroup(number, cluster, node, _host, unprobed, random.Fork($"group {number}")));
+        }
+        if (ExtraGroups.Count > 0)
+            _host.ShareLog();
     }
+
+    public List<ExtraGroup> ExtraGroups { get; } = [];
 
     public NodeDriver Driver => _group.Driver;
 
@@ -82,6 +91,7 @@ internal sealed class SimulatedProcess
         _cluster.StateJudged?.Invoke(_node, StateVerdict.Opened);
         _host.Start();
         _group.Start();
+        ExtraGroups.ForEach(static group => group.Start());
         Scheduler.RunAll(ExecutorKind.Loop);
     }
 
@@ -127,6 +137,9 @@ internal sealed class SimulatedProcess
 
     /// <summary>Posts an input to the loop. A paused process gets it when it resumes.</summary>
     public void Take(NodeInput input) => WhenAwake(() => _group.Post(input));
+
+    /// <inheritdoc cref="Take(NodeInput)"/>
+    public void Take(GroupId group, NodeInput input) => WhenAwake(() => _host.Loop.Post(group, input));
 
     /// <summary>Delivers a message. A paused process gets it when it resumes.</summary>
     public void Receive(Message message) => WhenAwake(() => _ = _transport.Receiver.ReceiveAsync([message], CancellationToken.None).AsTask());

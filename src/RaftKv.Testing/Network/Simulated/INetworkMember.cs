@@ -17,6 +17,9 @@ internal interface INetworkMember
     /// <summary>Passes an input to the driver. A paused member gets it when it resumes.</summary>
     void Take(NodeInput input);
 
+    /// <summary>Passes an input to the driver of a group, if the group runs on the member.</summary>
+    void Take(GroupId group, NodeInput input);
+
     /// <summary>Passes a message to the driver. A paused member gets it when it resumes.</summary>
     void Receive(Message message);
 

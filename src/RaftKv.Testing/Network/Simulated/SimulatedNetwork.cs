@@ -131,28 +131,28 @@ public sealed class SimulatedNetwork
         }
     }
 
-    internal void SendProgress(NodeId from, NodeId to, LogIndex applied)
+    internal void SendProgress(NodeId from, NodeId to, GroupId group, LogIndex applied)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, applied.Value);
-        Transmit(from, to, () => _member(to).Take(new PeerAppliedInput(from, applied)));
+        Transmit(from, to, () => _member(to).Take(group, new PeerAppliedInput(from, applied)));
     }
 
     internal void SendMembers(NodeId from, NodeId to, MemberNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Index.Value);
-        Transmit(from, to, () => _member(to).Take(new MembersHeardInput(from, notice)));
+        Transmit(from, to, () => _member(to).Take(notice.Group, new MembersHeardInput(from, notice)));
     }
 
     internal void SendRepair(NodeId from, NodeId to, RepairNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice is RepairAnswer answer ? answer.Entries.Length : -1);
-        Transmit(from, to, () => _member(to).Take(new RepairHeardInput(from, notice)));
+        Transmit(from, to, () => _member(to).Take(notice.Group, new RepairHeardInput(from, notice)));
     }
 
     internal void SendAttestation(NodeId from, NodeId to, AttestationNotice notice)
     {
         _trace.Add(_events.NowMicros, from.Value, to.Value, notice.Position.Index.Value);
-        Transmit(from, to, () => _member(to).Take(new AttestationHeardInput(from, notice)));
+        Transmit(from, to, () => _member(to).Take(notice.Group, new AttestationHeardInput(from, notice)));
     }
 
     internal void SendDatagram(NodeId from, NodeId to, GroupId group, ReadOnlyMemory<byte> datagram)

@@ -1,0 +1,103 @@
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Node;
+using RaftKv.Node.Workers;
+using RaftKv.Raft;
+
+namespace RaftKv.Testing.World;
+
+/// <summary>A group that shares a simulated process with the main group, as in a <see cref="NodeHost"/>, and the client that writes to it.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "It ends with its simulated process, which disposes of nothing.")]
+internal sealed class ExtraGroup
+{
+    private const long Never = long.MaxValue;
+
+    // The busiest kind is local, so that it fills the log without filling a narrow link.
+    private static readonly Kind[] Kinds =
+    [
+        new(IsLocal: true, Commands: Never, Bytes: 8192, PauseMillis: 30, CheckpointBytes: 32_768),
+        new(IsLocal: false, Commands: Never, Bytes: 300, PauseMillis: 200, CheckpointBytes: 1),
+        new(IsLocal: false, Commands: 1, Bytes: 8, PauseMillis: 300, CheckpointBytes: 1),
+        new(IsLocal: true, Commands: 3, Bytes: 2000, PauseMillis: 300, CheckpointBytes: Never, Stops: true),
+        new(IsLocal: false, Commands: 10, Bytes: 2000, PauseMillis: 200, CheckpointBytes: Never),
+        new(IsLocal: false, Commands: Never, Bytes: 8, PauseMillis: 900, CheckpointBytes: Never),
+    ];
+
+    private readonly SimulatedCluster _cluster;
+    private readonly SimulatedNode _node;
+    private readonly SplittableRandom _random;
+    private readonly Kind _kind;
+    private readonly HashChainMachine _machine;
+    private readonly GroupParts _parts;
+    private SimulatedProposal? _proposal;
+
+    /// <summary>Opens the group with a number, counted from 0, on a host.</summary>
+    public ExtraGroup(int number, SimulatedCluster cluster, SimulatedNode node, HostParts host, RaftNodeOptions options, SplittableRandom random)
+    {
+        (_cluster, _node, _random) = (cluster, node, random);
+        _kind = Kinds[number == 0 ? 0 : 1 + ((number - 1) % (Kinds.Length - 1))];
+        GroupId id = new(1 + number);
+        // A local group is a different group on each disk.
+        long disk = _kind.IsLocal ? host.Incarnation : 0;
+        _machine = new HashChainMachine((count, hash) =>
+        {
+            if (!node.Disk.IsOff && !cluster.Checks.Agrees(id, disk, count, hash))
+                Fail(id, $"has another state after {count} commands than was reached before");
+        })
+        { CheckpointBytes = _kind.CheckpointBytes };
+        int openings = 0;
+        _parts = new GroupParts(id, _kind.IsLocal ? [node.Id] : options.AllMembers(), options, host, host.Machine(id, _ =>
+        {
+            if (++openings > 1)
+                Fail(id, "finds its checkpoint damaged, although no fault has damaged it");
+            return _machine;
+        }), ownsHost: false);
+    }
+
+    public GroupId Id => _parts.Id;
+
+    /// <summary>When the client began the write that it is still waiting for or retrying, or null.</summary>
+    public long? WaitingSinceMicros { get; private set; }
+
+    /// <summary>Whether the client has completed a write since <see cref="SimulatedCluster.AreExtraGroupsEnding"/>, or stopped its group.</summary>
+    public bool IsDone { get; private set; }
+
+    public void Start()
+    {
+        _parts.Start();
+        TimeSpan pause = TimeSpan.FromMilliseconds(_kind.PauseMillis);
+        // The timer ends with the process.
+        _ = _parts.Host.Scheduler.CreateTimer(_ => Act(), null, pause, pause);
+    }
+
+    private void Act()
+    {
+        if (IsDone || !_node.IsWorking)
+            return;
+        if (_parts.Status.StopReason is { } reason)
+            Fail(Id, $"has stopped: {reason.Message}");
+        if (_proposal is { Result: null, Failure: null })
+            return;
+        if (_proposal?.Result is not null)
+            (_proposal, WaitingSinceMicros, IsDone) = (null, null, _cluster.AreExtraGroupsEnding);
+        if (_kind.Stops && _machine.Count >= _kind.Commands)
+        {
+            (WaitingSinceMicros, IsDone) = (null, true);
+            _ = _parts.DisposeAsync().AsTask();
+        }
+        if (!IsDone && (_proposal is not null || _machine.Count < _kind.Commands || _cluster.AreExtraGroupsEnding))
+            Propose();
+    }
+
+    private void Propose()
+    {
+        byte[] command = new byte[_kind.Bytes];
+        _random.NextBytes(command);
+        WaitingSinceMicros ??= _cluster.NowMicros;
+        _parts.Post(_proposal = new SimulatedProposal(command, _parts.Envelopes));
+    }
+
+    private void Fail(GroupId id, string what) => _cluster.Violation ??= new SimulationException($"Group {id} of member {_node.Id} {what}.");
+
+    // A local group has only one member. A group is quiet once it has applied its commands.
+    private sealed record Kind(bool IsLocal, long Commands, int Bytes, int PauseMillis, long CheckpointBytes, bool Stops = false);
+}
