@@ -19,34 +19,42 @@ internal sealed class DotNextCluster : IAsyncDisposable
     private RaftCluster _leader = null!;
 
     /// <param name="directory">Where the logs are.</param>
-    /// <param name="newReplica">Makes what applies the commands of one member.</param>
-    public static async Task<DotNextCluster> StartAsync(string directory, Func<Action<byte[]>> newReplica)
+    /// <param name="newReplica">Makes what applies the commands of one member, or null to ignore them.</param>
+    public static async Task<DotNextCluster> StartAsync(string directory, Func<Action<byte[]>?> newReplica)
     {
         IPEndPoint[] addresses = [.. Loopback.FreePorts(3).Select(port => new IPEndPoint(IPAddress.Loopback, port))];
         DotNextCluster cluster = new();
+        // With a timeout of a second, a thousand callers unseat the leader.
         foreach (IPEndPoint address in addresses)
         {
-            // With a timeout of a second, a thousand callers unseat the leader.
             RaftCluster.TcpConfiguration settings = new(address)
             {
                 ColdStart = false, ConfigurationStorage = null, LowerElectionTimeout = 4000, UpperElectionTimeout = 6000,
             };
-            var founders = ((InMemoryClusterConfigurationStorage<EndPoint>)settings.ConfigurationStorage!).CreateInitialConfigurationBuilder();
-            founders.UnionWith(addresses);
-            founders.Build();
-            string folder = Path.Combine(directory, $"{address.Port}");
-            Machine machine = new(Directory.CreateDirectory(Path.Combine(folder, "snapshots")), newReplica());
-            await machine.RestoreAsync(CancellationToken.None);
-            // Each chunk is mapped into memory. With those of one page a process soon has more mappings than Linux allows.
-            WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log"), ChunkSize = 1 << 20 }, machine);
-            RaftCluster member = new(settings) { AuditTrail = log };
-            cluster._members.Add((member, log, machine));
-            await member.StartAsync(CancellationToken.None);
+            await cluster.StartMemberAsync(settings, addresses, directory, newReplica());
         }
         EndPoint leader = (await cluster._members[0].Member.WaitForLeaderAsync(TimeSpan.FromMinutes(1))).EndPoint;
         cluster._leader = cluster._members[Array.IndexOf(addresses, leader)].Member;
         await cluster._leader.WaitForLeadershipAsync(CancellationToken.None);
         return cluster;
+    }
+
+    /// <summary>Starts one member, which stops with this object.</summary>
+    public async Task<RaftCluster> StartMemberAsync(
+        RaftCluster.TcpConfiguration settings, IPEndPoint[] addresses, string directory, Action<byte[]>? apply)
+    {
+        var founders = ((InMemoryClusterConfigurationStorage<EndPoint>)settings.ConfigurationStorage!).CreateInitialConfigurationBuilder();
+        founders.UnionWith(addresses);
+        founders.Build();
+        string folder = Path.Combine(directory, Path.GetRandomFileName());
+        Machine machine = new(Directory.CreateDirectory(Path.Combine(folder, "snapshots")), apply);
+        await machine.RestoreAsync(CancellationToken.None);
+        // Each chunk is mapped into memory. With those of one page a process soon has more mappings than Linux allows.
+        WriteAheadLog log = new(new WriteAheadLog.Options { Location = Path.Combine(folder, "log"), ChunkSize = 1 << 20 }, machine);
+        RaftCluster member = new(settings) { AuditTrail = log };
+        _members.Add((member, log, machine));
+        await member.StartAsync(CancellationToken.None);
+        return member;
     }
 
     /// <summary>Returns when the leader has applied a command.</summary>
@@ -78,12 +86,12 @@ internal sealed class DotNextCluster : IAsyncDisposable
         }
     }
 
-    private sealed class Machine(DirectoryInfo snapshots, Action<byte[]> apply) : SimpleStateMachine(snapshots)
+    private sealed class Machine(DirectoryInfo snapshots, Action<byte[]>? apply) : SimpleStateMachine(snapshots)
     {
         protected override ValueTask<bool> ApplyAsync(LogEntry entry, CancellationToken token)
         {
             if (!entry.IsConfiguration && entry.TryGetPayload(out ReadOnlySequence<byte> command) && !command.IsEmpty)
-                apply(command.ToArray());
+                apply?.Invoke(command.ToArray());
             return ValueTask.FromResult(false);
         }
 

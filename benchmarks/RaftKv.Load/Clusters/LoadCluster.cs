@@ -22,15 +22,17 @@ internal sealed class LoadCluster : IAsyncDisposable
 
     public RaftNode[] Nodes { get; }
 
+    private bool UsesBaseClass { get; init; }
+
     public RaftNode Leader => Nodes.First(node => !node.Stopped.IsCompleted && node.Status.Raft.Role == Role.Leader);
 
-    public static async Task<LoadCluster> StartAsync(int count, string directory, bool leaseReads = false)
+    public static async Task<LoadCluster> StartAsync(int count, string directory, bool leaseReads = false, bool usesBaseClass = false)
     {
         Socket[] sockets = [.. Enumerable.Range(0, count).Select(_ => Loopback.Bind())];
         Dictionary<NodeId, EndPoint> members = [];
         for (int i = 0; i < count; i++)
             members.Add(new NodeId(i + 1), sockets[i].LocalEndPoint!);
-        LoadCluster cluster = new(members, directory, leaseReads);
+        LoadCluster cluster = new(members, directory, leaseReads) { UsesBaseClass = usesBaseClass };
         for (int i = 0; i < count; i++)
             await cluster.StartAsync(i, sockets[i]);
         foreach (RaftNode node in cluster.Nodes)
@@ -59,5 +61,5 @@ internal sealed class LoadCluster : IAsyncDisposable
             Members = _members,
             LeaseReads = _leaseReads,
         },
-        store => new CountingMachine(store));
+        store => UsesBaseClass ? new InMemoryCounter() : new CountingMachine(store));
 }
