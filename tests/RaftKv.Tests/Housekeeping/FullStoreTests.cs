@@ -4,6 +4,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Objects;
 using RaftKv.Records;
 using RaftKv.Testing.World;
+using RaftKv.Tests.Backups;
 using RaftKv.Tests.Objects;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
@@ -82,6 +83,36 @@ public sealed class FullStoreTests
         // The last consumer may still hold its item.
         Compact();
         Assert.InRange(Drain(), count - 1, count);
+    }
+
+    [Fact]
+    public void A_member_that_restarts_with_a_full_store_drains_its_queue_from_the_first_call()
+    {
+        Open(members: 3);
+        int count = Fill(60_000);
+
+        Member.Crash();
+        Member.Start();
+
+        Assert.Equal(count, Drain());
+    }
+
+    [Long]
+    [Fact]
+    public void The_default_history_is_backed_up_before_it_is_dropped()
+    {
+        MemoryTarget target = new();
+        KeyValueStoreOptions options = new() { StoreBytesMax = BytesMax, Backup = new() { Target = target, Interval = TimeSpan.FromSeconds(30) } };
+        _world = new StoreWorld(seed: 1, options: options, format: MachineFormat.Newest, libraryFormat: 3);
+        UseDefaultHistoryLimit();
+        _world.Cluster.RunUntil(() => Store.BackupStatus!.LastGood is not null);
+
+        for (int i = 0; i < 50; i++)
+            _world.Run(Store.PutAsync("key", Incompressible.Bytes(50_000)));
+
+        _world.Cluster.RunUntil(() => Store.BackupStatus!.Revision == 51);
+        BackupRange range = Assert.Single(BackupReport.Examine(new RestoreOptions { Target = target }).Ranges);
+        Assert.Equal((1, 51), (range.FirstRevision, range.LastRevision));
     }
 
     [Fact]
