@@ -102,7 +102,7 @@ internal sealed class ObjectSnapshots<TState>(
         applied, _schedule.LastCommand, Header?.Revision ?? 0, !IsStorable ? null : LastCheckpoint > Replay.Awaited ? _checkpointBytes : 0);
 
     // Writes an entry without commands. For a checkpoint that takes effect, it completes when the snapshot is stored.
-    private Task WriteAsync(long follows, CancellationToken cancellationToken)
+    private Task<bool> WriteAsync(long follows, CancellationToken cancellationToken)
     {
         ObjectCall<TState, bool> call = new(null, static (_, _) => true, host.Waiting) { Revision = follows };
         call.Observe(cancellationToken);
