@@ -11,7 +11,7 @@ using RaftKv.Watch;
 
 namespace RaftKv.Released.Tests;
 
-/// <summary>A hosted replica that uses the features together, through the released API only, so that it runs with a release's libraries too.</summary>
+/// <summary>A replica that uses the features together, through the released API only, so that it runs with a release's libraries too.</summary>
 internal sealed partial class FullReplica(IHost host)
 {
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
