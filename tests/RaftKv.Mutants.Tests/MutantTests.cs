@@ -1,14 +1,10 @@
 using RaftKv.Etcd.Tests.Simulation;
-using RaftKv.Hosting.Tests.Jobs.Simulation;
-using RaftKv.Hosting.Tests.Queues.Simulation;
 using RaftKv.Node.Tests.Discovery;
 using RaftKv.Raft.Tests.Schedules;
+using RaftKv.Simulator;
 using RaftKv.Testing;
 using RaftKv.Testing.Scenarios;
-using RaftKv.Testing.Stores;
 using RaftKv.Testing.World;
-using RaftKv.Tests.Coordination.Simulation;
-using RaftKv.Tests.Leases.Simulation;
 using RaftKv.Tests.Objects.Upgrades;
 
 namespace RaftKv.Mutants.Tests;
@@ -20,8 +16,15 @@ public sealed class MutantTests
     private const int SeedsMax = 20_000;
 
     private static readonly Dictionary<string, Mutant> All = Catalog.Read().ToDictionary(mutant => mutant.Name);
-    private static readonly Simulation Store = new(() => new KeyValueWorkload());
     private static readonly Simulation Upgrades = new(() => new UpgradeWorkload());
+
+    // The first prefix that matches a mutant's name applies.
+    private static readonly (string Prefix, string? Workload, bool NeedsLong)[] Workloads =
+    [
+        ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
+        ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
+        ("Semaphore", "semaphores", false), ("ObjectReplay", "objects", false), ("Quota", "quota", false),
+    ];
 
     public static TheoryData<string> Names =>
         [.. Environment.GetEnvironmentVariable("RAFTKV_MUTANTS")?.Split(',') ?? All.Keys.Where(name => !SearchMutantTests.Owns(name))];
@@ -50,14 +53,24 @@ public sealed class MutantTests
     private static string? Run(Mutant mutant, ulong seed) =>
         mutant.Project == "RaftKv.Raft" && !mutant.Name.StartsWith("Progress", StringComparison.Ordinal) ? RunSchedule(seed)
         : mutant.Project == "RaftKv.Etcd" ? RunDeadlines(seed)
-        : mutant.Name.StartsWith("Coordination", StringComparison.Ordinal) ? CoordinationStory.Run(seed)
         : mutant.Name.StartsWith("Peers", StringComparison.Ordinal) ? RunPeers(seed)
         : mutant.Name.StartsWith("Upgrade", StringComparison.Ordinal) ? Upgrades.Run(seed).Failure
         : mutant.Name.StartsWith("Outcome", StringComparison.Ordinal) ? OutcomeStory.Run(seed)
-        : mutant.Name.StartsWith("Expiry", StringComparison.Ordinal) ? ExpiryStory.Run(seed)
-        : mutant.Name.StartsWith("Queue", StringComparison.Ordinal) ? QueueStory.Run(seed)
-        : mutant.Project == "RaftKv.Hosting" ? JobStory.Run(seed)
-        : Store.Run(Catalog.ScenarioOf(mutant, seed) is { } text ? Scenario.Parse(text) : Store.Scenario(seed)).Failure;
+        : ScenarioOf(mutant, seed) is { } scenario ? StoreSimulation.Runner.Run(scenario).Failure
+        : null;
+
+    // To save time, the mutant of a workload skips the seeds without that workload, and the others run only the key-value workload.
+    private static Scenario? ScenarioOf(Mutant mutant, ulong seed)
+    {
+        if (Catalog.ScenarioOf(mutant, seed) is { } text)
+            return Scenario.Parse(text);
+        (_, string? workload, bool needsLong) = Array.Find(Workloads, one => mutant.Name.StartsWith(one.Prefix, StringComparison.Ordinal));
+        if (workload is null)
+            return StoreSimulation.DrawKeyValue(seed);
+        return (!needsLong || StoreSimulation.IsLong(seed)) && StoreSimulation.Draw(seed) is var drawn && StoreSimulation.Has(drawn, workload)
+            ? drawn
+            : null;
+    }
 
     // A mutant is switched on for one thread, so the story must not follow an await.
     private static string? RunDeadlines(ulong seed)

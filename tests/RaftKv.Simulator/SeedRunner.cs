@@ -13,7 +13,8 @@ internal static class SeedRunner
     public static int Run(SimulatorOptions options)
     {
         KeyValueWorkload? last = null;
-        Simulation simulation = new(() => last = new KeyValueWorkload());
+        Coverage? coverage = options.Pairs ? new() : null;
+        Simulation simulation = new(() => last = StoreSimulation.CreateWorkload(coverage));
         int failures = 0;
         Totals totals = new();
         foreach (Scenario scenario in Scenarios(options, simulation))
@@ -35,6 +36,8 @@ internal static class SeedRunner
             using StreamWriter writer = options.History.CreateText();
             HistoryFile.Write(last.History, writer);
         }
+        if (coverage is not null)
+            Console.WriteLine(coverage);
         Console.WriteLine($"{totals}, {failures} failed");
         return failures == 0 && !totals.IsDoubtful ? 0 : 1;
     }
@@ -47,7 +50,7 @@ internal static class SeedRunner
             yield break;
         }
         for (ulong seed = options.Seeds.First; seed <= options.Seeds.Last; seed++)
-            yield return options.CalmSeconds is { } seconds ? simulation.Scenario(seed, Calm(seconds, options.CalmLoad)) : simulation.Scenario(seed);
+            yield return options.CalmSeconds is { } seconds ? simulation.Scenario(seed, Calm(seconds, options.CalmLoad)) : StoreSimulation.Draw(seed);
     }
 
     private static SwarmOptions Calm(int seconds, double load) => new()

@@ -18,6 +18,7 @@ internal static class SimulatorCommand
         Option<bool> trace = new("--trace") { Description = "Prints a line for every change of a member's state." };
         Option<bool> twice = new("--twice") { Description = "Runs each seed twice and demands the same trace hash." };
         Option<bool> shrink = new("--shrink") { Description = "Prints the shortest failing story that is found." };
+        Option<bool> pairs = new("--pairs") { Description = "Prints how many runs exercised each feature with each other feature and fault." };
         Option<FileInfo?> history = new("--history") { Description = "Writes the history of the last run to a file." };
         Option<int?> calm = new("--calm") { Description = "Seconds of virtual time without faults, with three members." };
         Option<double> load = new("--load") { Description = "Client actions a second of a calm run.", DefaultValueFactory = _ => 30 };
@@ -26,7 +27,7 @@ internal static class SimulatorCommand
             if (given.GetValueOrDefault<double>() is not (> 0 and <= 10_000))
                 given.AddError("--load is above 0 and at most 10000.");
         });
-        RootCommand command = new(Story) { seed, seeds, scenario, trace, twice, shrink, calm, load, history };
+        RootCommand command = new(Story) { seed, seeds, scenario, trace, twice, shrink, pairs, calm, load, history };
         command.SetAction(parsed => SeedRunner.Run(new SimulatorOptions
         {
             Seeds = parsed.GetValue(seed) ?? parsed.GetValue(seeds) ?? new SeedRange(1, 100),
@@ -34,6 +35,7 @@ internal static class SimulatorCommand
             Trace = parsed.GetValue(trace),
             Twice = parsed.GetValue(twice),
             Shrink = parsed.GetValue(shrink),
+            Pairs = parsed.GetValue(pairs),
             CalmSeconds = parsed.GetValue(calm),
             CalmLoad = parsed.GetValue(load),
             History = parsed.GetValue(history),

@@ -13,6 +13,8 @@ internal sealed class SimulatorOptions
 
     public bool Shrink { get; init; }
 
+    public bool Pairs { get; init; }
+
     public int? CalmSeconds { get; init; }
 
     /// <summary>Actions a second of a calm run.</summary>

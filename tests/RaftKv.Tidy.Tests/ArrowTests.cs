@@ -108,7 +108,8 @@ public sealed class ArrowTests
         // The tests of the etcd API and of the client run its server in their own process.
         "RaftKv.Cli" => ["RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests"],
         // The simulations of membership, objects and jobs need the internals of both their project and the simulator.
-        "RaftKv.Testing" => ["RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Hosting.Tests"],
+        "RaftKv.Testing" => ["RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Hosting.Tests", "RaftKv.Simulator"],
+        "RaftKv.Hosting" => ["RaftKv.Hosting.Tests", "RaftKv.Simulator"],
         // The backup targets are tested against emulators in network namespaces.
         "RaftKv.Backups.S3" => ["RaftKv.Network.Tests"],
         _ => [$"{project}.Tests"],

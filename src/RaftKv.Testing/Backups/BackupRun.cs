@@ -17,7 +17,7 @@ namespace RaftKv.Testing.Backups;
 /// target fault millis     see SimulatedTarget.Fault
 /// archive                 the target archives all full backups
 /// clock hours millis      the member's wall clock is wrong
-/// check, drill            see RestoreCheck and RecoveryStory.Drill
+/// check [samples], drill  see RestoreCheck and RecoveryStory.Drill
 /// user, cache, ...        see BackupActions
 /// </code>
 /// </remarks>
@@ -30,6 +30,7 @@ internal sealed class BackupRun
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _tallies = [];
     private int _faults;
+    private long _erased;
     private bool _areObjectsSound = true;
 
     public BackupRun(Workload workload, bool canSeek, string? keys, int sessionsMax)
@@ -93,6 +94,9 @@ internal sealed class BackupRun
             case ["check"]:
                 new RestoreCheck(Site, random).CheckAll(samples: 1);
                 break;
+            case ["check", var samples]:
+                new RestoreCheck(Site, random).CheckAll(int.Parse(samples, CultureInfo.InvariantCulture));
+                break;
             case ["drill"]:
                 RecoveryStory.Drill(Site, random);
                 break;
@@ -103,8 +107,18 @@ internal sealed class BackupRun
         }
     }
 
-    /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
-    public void Look() => _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
+    /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted, and checks erasures.</summary>
+    public void Look(SimulatedNode node)
+    {
+        _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
+        if (!_areObjectsSound || node.Machine is not KeyValueStateMachine { Erasure.Revision: var erased } || erased <= _erased)
+            return;
+        _erased = erased;
+        // An erasure compacts the history, so a revision that is not saved by then can never be restored.
+        long? saved = Site.Target.Written.Where(file => file.Ledger == Site.Ledger).Max(static file => file.Name?.Revision);
+        if (saved < erased - 1 && Site.Ledger.Recorded.Count > 0)
+            throw new SimulationException($"Restore: the history before revision {erased} is erased, but only revision {saved} is saved.");
+    }
 
     public void Close(NodeId member)
     {

@@ -89,6 +89,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
     {
         using MvccReadTransaction view = restored.BeginRead();
         StoreState found = StoreState.Read(view, 0);
+        site.Cluster.Exercised?.Invoke(Feature.Restore);
         SavedFile file = FileOf(point);
         bool isWhole = point.Revision == file.Name!.Revision;
         StoreState[] had = [.. file.Ledger.States.Where(state => state.Revision == point.Revision && state.Index <= file.Index)];
@@ -102,7 +103,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 && (wanted.Value?.StartsWith(BackupActions.CacheMark, StringComparison.Ordinal) == true || (wanted.Value == "" && !IsExact(file)));
             Require(wanted == got || (mayLack && got.Value is null), $"{where} has {key} = {got}, but the cluster had {wanted}.");
         }
-        foreach ((long lease, long left) in found.Remaining.Where(_ => had[^1].Leases == found.Leases))
+        foreach ((long lease, long left) in found.Remaining.Where(one => had[^1].Leases == found.Leases || had[^1].HasKeysOf(one.Key)))
             Require(left >= had[^1].Remaining[lease], $"{where} leaves lease {lease} {left} ms, but it had {had[^1].Remaining[lease]} ms.");
         if (isWhole || IsExact(file))
         {

@@ -19,6 +19,10 @@ internal sealed record StoreState(
     /// <summary>The remaining milliseconds of each lease, as of the last logged reading of the clock.</summary>
     public required Dictionary<long, long> Remaining { get; init; }
 
+    /// <summary>Whether a lease exists and has keys.</summary>
+    public bool HasKeysOf(long lease) =>
+        Remaining.ContainsKey(lease) && Keys.Values.Any(key => key.Facts.EndsWith($" {lease}", StringComparison.Ordinal));
+
     public static StoreState Read(MvccReadTransaction view, long index, long revision = 0)
     {
         Storage.Mvcc.RangeResult all = view.Range(new RangeQuery { Key = new byte[1], RangeEnd = new byte[1], Revision = revision });

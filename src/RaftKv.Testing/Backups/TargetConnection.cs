@@ -73,6 +73,7 @@ internal sealed class TargetConnection(BackupSite site, SimulatedNode node, Spli
         {
             site.Cluster.Note(node.Id, $"saves {name}");
             Target.Written.Add(file);
+            site.Cluster.Exercised?.Invoke(Feature.Backup);
             return Target.Files[name] = file;
         }).InPlace();
     }

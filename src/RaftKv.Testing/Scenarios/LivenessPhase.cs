@@ -126,12 +126,15 @@ internal sealed class LivenessPhase(
             _ = run.GuardAsync(ProbeAsync(node, served, end));
         while (!nodes().TrueForAll(node => served.Contains(node.Id)) || !isDone())
         {
+            if (workload.IsFinishing)
+                end = run.Cluster.NowMicros + LivenessMicrosMax;
             if (run.Cluster.NowMicros > end)
             {
                 string states = string.Join(", ", run.Cluster.Nodes.Select(node => $"{node.Id}: {State(node)}"));
                 throw new SimulationException($"Seed {scenario.Seed}: {who} makes no progress within "
                     + $"{LivenessMicrosMax / 1_000_000} s of virtual time; served by {string.Join(' ', served)}; "
                     + $"{(atlas.IsChanging ? "the membership changes; " : "")}"
+                    + $"{(workload.Unsettled is { } awaited ? $"waiting for {awaited}; " : "")}"
                     + $"members {run.Cluster.Leader?.Driver?.Status.Configuration}; damaged {atlas.Words}; {states}");
             }
             run.Run(ScenarioRun.PollMicros);

@@ -58,7 +58,7 @@ internal sealed class ScenarioRun : IDisposable
         };
         _atlas = new FaultAtlas(Cluster);
         Cluster.Network.MayGive = _atlas.MayGive;
-        _faults = new FaultActions(Cluster, _atlas, workload.Formats);
+        _faults = new FaultActions(Cluster, _atlas, workload.Formats, workload.DrainAsync);
         new MemberFailureCheck(Cluster, _atlas, _faults).Attend();
     }
 
@@ -161,6 +161,7 @@ internal sealed class ScenarioRun : IDisposable
     public void Run(long micros)
     {
         Cluster.Run(micros);
+        _workload.Poll(fault: null);
         if (_failure is not null)
             throw new SimulationException($"Seed {_scenario.Seed}: {_failure.Message}", _failure);
     }
@@ -172,6 +173,7 @@ internal sealed class ScenarioRun : IDisposable
             Cluster.TraceLine?.Invoke($"{Cluster.NowMicros,10} {step.Words}");
             _faults.Do(step.Words);
             _progress?.Notice(step.Words);
+            _workload.Poll(step.Words);
             return;
         }
         string[] words = step.Words.Split(' ', 4);

@@ -16,8 +16,11 @@ public sealed class Simulation(Func<Workload> workload)
     /// <summary>At most one in this many runs may end undecided.</summary>
     public const int RunsPerUndecided = 100;
 
+    /// <summary>Draws the scenarios instead of <see cref="ScenarioGenerator"/>.</summary>
+    internal Func<ulong, Scenario>? Generator { get; init; }
+
     /// <summary>The scenario of a seed.</summary>
-    public Scenario Scenario(ulong seed) => ScenarioGenerator.Draw(seed, workload());
+    public Scenario Scenario(ulong seed) => Generator?.Invoke(seed) ?? ScenarioGenerator.Draw(seed, workload());
 
     /// <summary>Generates the scenario of a seed with the given options instead of random ones.</summary>
     public Scenario Scenario(ulong seed, SwarmOptions swarm)

@@ -111,6 +111,21 @@ public abstract class Workload
     /// <summary>Adds steps to a generated scenario.</summary>
     internal virtual Scenario Extend(Scenario scenario) => scenario;
 
+    /// <summary>Lets the workload observe the cluster, at a fixed interval and after every fault.</summary>
+    /// <param name="fault">The step that has just run, or null.</param>
+    internal virtual void Poll(string? fault)
+    {
+    }
+
+    /// <summary>Does what a member's application does before a graceful shutdown.</summary>
+    internal virtual Task DrainAsync(SimulatedNode node) => Task.CompletedTask;
+
+    /// <summary>Whether the workload is completing its work after the faults. It has its own deadline for that.</summary>
+    internal virtual bool IsFinishing => false;
+
+    /// <summary>What <see cref="IsSettled"/> last waited for, or null.</summary>
+    internal string? Unsettled { get; set; }
+
     /// <inheritdoc cref="Scenario.StoreFeatures"/>
     internal StoreFeatures StoreFeatures => Run.StoreFeatures;
 

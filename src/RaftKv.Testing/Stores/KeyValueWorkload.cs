@@ -51,6 +51,7 @@ public sealed class KeyValueWorkload : Workload
     private long _lastRevision = 1;
     private long _compacted;
     private BackupRun? _backups;
+    private Task? _finishing;
 
     /// <inheritdoc/>
     public override bool IsUndecided { get; protected set; }
@@ -62,6 +63,10 @@ public sealed class KeyValueWorkload : Workload
     protected override int FormatMax => Builds.KeyValueFormatMax;
 
     internal override bool ChecksProgress => true;
+
+    internal override bool IsFinishing => _finishing is { IsCompleted: false };
+
+    internal IStoreApplication? Application { get; set; }
 
     private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
 
@@ -112,6 +117,7 @@ public sealed class KeyValueWorkload : Workload
         {
             ["watch", var pause] => Watch(client, pause).FollowAsync(node),
             ["backup", .. var step] => BackupAsync(step, node, random),
+            ["app", .. var step] when Application is not null => Application.ActAsync(step, node, random),
             ["open"] => OpenAccountsAsync(client, node),
             ["outcome", var kind, var number] => Outcomes.ActAsync(client, node, kind, Number(number), random),
             ["put", var key, var value] => CallAsync(client, node, $"put {key} {value}"),
@@ -158,10 +164,18 @@ public sealed class KeyValueWorkload : Workload
     /// <inheritdoc/>
     public override bool IsSettled()
     {
+        if (_finishing is null && Application is not null)
+            Guard(_finishing = Application.FinishAsync());
+        if (_finishing is { IsCompletedSuccessfully: false })
+            return false;
         long revision = Nodes.Where(node => node.IsWorking).Max(node => Machine(node).Store.Revision);
-        return Erasures.IsSettled() && _watchers.TrueForAll(watcher => watcher.Next == revision + 1) && HaveLeasesEnded()
-            && _backups?.IsSettled() != false
-            && SoundMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures));
+        Unsettled = !Erasures.IsSettled() ? "an erasure"
+            : _watchers.Find(watcher => watcher.Next != revision + 1) is { } behind ? $"a watch that expects revision {behind.Next}"
+            : !HaveLeasesEnded() ? "leases to expire"
+            : _backups?.IsSettled() == false ? "a backup"
+            : !SoundMembers().All(node => StoreFeatureSetup.IsHistoryBounded(Machine(node).Store, StoreFeatures)) ? "a compaction"
+            : null;
+        return Unsettled is null;
     }
 
     /// <inheritdoc/>
@@ -201,10 +215,22 @@ public sealed class KeyValueWorkload : Workload
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })
             _ = Store(node);
-        _backups?.Look();
+        _backups?.Look(node);
     }
 
     internal override Scenario Extend(Scenario scenario) => ErasureRun.Extend(ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario))));
+
+    internal override void Poll(string? fault) => Application?.Poll(fault);
+
+    // Disposing of the store would do the same, but would also close the state machine while the simulated member still runs.
+    internal override async Task DrainAsync(SimulatedNode node)
+    {
+        KeyValueStore store = Store(node);
+        TimeSpan timeout = TimeSpan.FromSeconds(1);
+        await (Application?.StopAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
+        await ((Leases.StoreLeases)store.Leases).SaveTimesAsync(timeout).ConfigureAwait(false);
+        await (store.Backups?.SaveLastAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
+    }
 
     internal void Record(Func<long, HistoryEvent> happened) => History.Add(happened(NowMicros));
 
@@ -259,6 +285,7 @@ public sealed class KeyValueWorkload : Workload
         RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, PatientRequestMicros),
         HistoryBytesMax = StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
+        StoreBytesMax = Application?.StoreBytesMax ?? 0,
         Backup = _backups?.Site.Options(node),
         BackupEncryptionKey = keys?.Current,
         PreviousBackupEncryptionKey = keys?.Previous,
@@ -354,6 +381,7 @@ public sealed class KeyValueWorkload : Workload
         if (!trust.IsGiven)
             return null;
         Learn(call, answer);
+        Cluster.Exercised?.Invoke(Feature.Keys);
         return answer;
 
         HistoryEvent Refused(long at, bool mayHaveHappened) =>

@@ -91,6 +91,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
         }
         if (!trust.IsGiven)
             return false;
+        workload.Cluster.Exercised?.Invoke(Feature.Leases);
         _promisedMicros = (long)(await answer.ConfigureAwait(false)).TimeToLive.TotalMicroseconds;
         (_keptAt, _share) = (asked, Math.Min(_share, workload.FastestClock));
         return true;

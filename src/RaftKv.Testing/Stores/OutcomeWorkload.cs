@@ -189,6 +189,8 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             not SimulationException when workload.WasDistorted => WriteOutcome.Unknown,
             var unexpected => throw new SimulationException($"{entry.What} failed: {unexpected}"),
         };
+        if (client is not null && entry.Outcome == WriteOutcome.Applied)
+            workload.Cluster.Exercised?.Invoke(Feature.Client);
         if (client is not null && isTrusted && entry.Outcome == WriteOutcome.Applied && kind is ("put" or "swap" or "update"))
             await Task.WhenAll(Enumerable.Range(0, Readers).Select(_ => ReadBackAsync(client, marker))).ConfigureAwait(false);
     }

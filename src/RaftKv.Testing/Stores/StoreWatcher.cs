@@ -46,6 +46,7 @@ internal sealed class StoreWatcher(string name, KeyValueWorkload workload, long 
                     .Where(change => !LeaseLock.Owns(change.Key) || OutcomeLedger.Owns(change.Key)).Select(OutcomeLedger.Hide);
                 workload.Record(at => new WatchDelivered(at, name, batch.Revision, [.. changes]));
                 Next = batch.Revision + 1;
+                workload.Cluster.Exercised?.Invoke(Feature.Watches);
                 if (pauseMicros > 0)
                     await workload.PauseAsync(workload.Draw(pauseMicros)).ConfigureAwait(false);
             }

@@ -72,6 +72,9 @@ public sealed class SimulatedCluster
     /// <summary>Called with each command that a member's application proposes, including its retries.</summary>
     internal Action<ReadOnlyMemory<byte>>? Proposing { get; set; }
 
+    /// <summary>Called when an operation of a feature has taken effect.</summary>
+    internal Action<Feature>? Exercised { get; set; }
+
     /// <summary>Called when a member stops with a fault.</summary>
     internal Action<SimulatedNode, RaftKvException>? Faulted { get; set; }
 

@@ -11,6 +11,8 @@ internal sealed class LinkBandwidth(EventQueue events)
     private readonly Dictionary<NodeId, long> _bytesPerSecond = [];
     private readonly Dictionary<(NodeId From, NodeId To), long> _busyUntil = [];
 
+    public bool IsLimited => _bytesPerSecond.Count > 0;
+
     public void Limit(NodeId member, long bytesPerSecond) => _bytesPerSecond[member] = bytesPerSecond;
 
     public void Restore() => _bytesPerSecond.Clear();

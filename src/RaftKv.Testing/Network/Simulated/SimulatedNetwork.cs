@@ -44,6 +44,11 @@ public sealed class SimulatedNetwork
     /// <summary>A member that can reach only one other member, or null. <c>Cut</c> and <c>Clog</c> do not affect that link.</summary>
     internal (NodeId Member, NodeId Only)? Quarantine { get; set; }
 
+    /// <summary>Whether any link is cut, clogged, lossy or slow.</summary>
+    internal bool HasFaults => _cut.Count + _rejected.Count + _clogged.Count > 0 || Quarantine is not null || Bandwidth.IsLimited
+        || Faults.LossChance + Faults.RepeatChance + Faults.LateChance + Faults.CorruptChance > 0
+        || Faults.DelayMicrosMax > NetworkFaults.None.DelayMicrosMax;
+
     /// <summary>If set, decides whether a member may send its snapshot to another.</summary>
     internal Func<NodeId, NodeId, bool>? MayGive { get; set; }
 

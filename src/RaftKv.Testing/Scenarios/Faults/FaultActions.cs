@@ -10,7 +10,7 @@ namespace RaftKv.Testing.Scenarios;
 
 /// <summary>
 /// The scenario steps that inject and repair faults. Members are numbered from 1. A step that does not apply at its time does nothing, so any subset
-/// of a scenario's steps is a valid scenario.
+/// of a scenario's steps is a valid scenario. The word <c>leader</c> can replace a member's number.
 /// </summary>
 /// <remarks>
 /// <code>
@@ -18,6 +18,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   crash n           cut the power; unflushed writes are lost or torn
 ///   kill n            kill the process; unflushed writes are kept
 ///   stop n            stop gracefully
+///   restart n micros  drain the application, stop gracefully, and start again after that downtime
 ///   start n           start or restart, as a supervisor does
 ///   revive            start every member that is down
 ///   pause n, resume n
@@ -29,6 +30,7 @@ namespace RaftKv.Testing.Scenarios;
 /// Clocks and memory
 ///   clock n p         ticks take p percent of their normal time
 ///   jump n t          deliver t ticks at once
+///   wallclock n micros    set how far the time of day is ahead; a negative number sets it behind
 ///   memory n bytes    limit the memory for entries, separately for those kept, being applied and being written
 ///   room n            remove that limit
 /// Network
@@ -69,19 +71,21 @@ internal sealed class FaultActions
     private readonly FaultAtlas _atlas;
     private readonly DamageActions _damage;
     private readonly MembershipActions _membership;
+    private readonly GracefulRestart _restart;
     private readonly Func<int, LogFormatRange> _formatsOfBuild;
     private readonly List<DiskPlan> _disks = [];
 
     // The newest build that was installed on any member. The final healing upgrades all members to it.
     private int _newestBuild;
 
-    public FaultActions(SimulatedCluster cluster, FaultAtlas atlas, Func<int, LogFormatRange> formatsOfBuild)
+    public FaultActions(SimulatedCluster cluster, FaultAtlas atlas, Func<int, LogFormatRange> formatsOfBuild, Func<SimulatedNode, Task> drain)
     {
         _cluster = cluster;
         _formatsOfBuild = formatsOfBuild;
         _atlas = atlas;
         _damage = new DamageActions(cluster, atlas);
         _membership = new MembershipActions(cluster, atlas);
+        _restart = new GracefulRestart(cluster, drain, Revive);
         _newestBuild = Builds.Number(cluster.Options.Formats);
         Plan(cluster.Nodes[0]);
     }
@@ -93,7 +97,8 @@ internal sealed class FaultActions
     /// <exception cref="FormatException">The text is not a valid fault step.</exception>
     public void Do(string words)
     {
-        string[] parts = words.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        string leader = (_cluster.Leader ?? _cluster.Nodes[0]).Id.Value.ToString(CultureInfo.InvariantCulture);
+        string[] parts = words.Replace("leader", leader, StringComparison.Ordinal).Split(' ', StringSplitOptions.RemoveEmptyEntries);
         long[] numbers = [.. parts.Skip(1).Select(number => long.Parse(number, CultureInfo.InvariantCulture))];
         switch (parts[0], numbers)
         {
@@ -268,6 +273,12 @@ internal sealed class FaultActions
                 break;
             case "jump":
                 node.JumpClock((int)number);
+                break;
+            case "wallclock":
+                node.Conditions.WallClockErrorMicros = number;
+                break;
+            case "restart":
+                _restart.Begin(node, number);
                 break;
             case "memory":
                 node.Conditions.EntryBytesMax = number;

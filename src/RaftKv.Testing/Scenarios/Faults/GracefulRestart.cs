@@ -1,0 +1,44 @@
+using RaftKv.Testing.World;
+
+namespace RaftKv.Testing.Scenarios;
+
+/// <summary>Restarts a member as a deployment does: the application drains, the member stops, and a new process starts after a downtime.</summary>
+/// <param name="cluster">The cluster.</param>
+/// <param name="drain">Stops the application on a member.</param>
+/// <param name="start">Starts a member.</param>
+internal sealed class GracefulRestart(SimulatedCluster cluster, Func<SimulatedNode, Task> drain, Action<SimulatedNode> start)
+{
+    private const long PollMicros = 10_000;
+
+    /// <summary>Begins the restart. It is abandoned if another step ends or starts the member's process.</summary>
+    public void Begin(SimulatedNode node, long downtimeMicros)
+    {
+        if (!node.IsWorking || node.IsPaused)
+            return;
+        long boot = node.Boot;
+        Task drained = drain(node);
+        When(node, boot, () => drained.IsCompleted, () =>
+        {
+            drained.GetAwaiter().GetResult();
+            node.Stop();
+            When(node, boot, () => !node.IsWorking, () => Exit(node, downtimeMicros));
+        });
+    }
+
+    private void Exit(SimulatedNode node, long downtimeMicros)
+    {
+        node.Exit();
+        long end = cluster.NowMicros + downtimeMicros;
+        When(node, node.Boot, () => cluster.NowMicros >= end, () => start(node));
+    }
+
+    private void When(SimulatedNode node, long boot, Func<bool> condition, Action next) => cluster.Events.After(PollMicros, () =>
+    {
+        if (node.Boot != boot)
+            return;
+        if (!node.IsPaused && condition())
+            next();
+        else
+            When(node, boot, condition, next);
+    });
+}

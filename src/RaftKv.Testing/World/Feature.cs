@@ -1,0 +1,24 @@
+namespace RaftKv.Testing.World;
+
+/// <summary>The workloads and operator's actions whose combinations the simulator counts.</summary>
+internal enum Feature
+{
+    Keys,
+    Watches,
+    Leases,
+    Client,
+    Jobs,
+    Queues,
+    Expiry,
+    Locks,
+    Ranges,
+    Barriers,
+    Semaphores,
+    Objects,
+    Backup,
+    Restore,
+    Erasure,
+    Quota,
+    Members,
+    Builds,
+}

@@ -1,0 +1,213 @@
+using RaftKv.Commands;
+using RaftKv.Machine;
+using RaftKv.Raft;
+using RaftKv.Storage;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.Scenarios;
+using RaftKv.Testing.Stores;
+using RaftKv.Testing.World;
+
+namespace RaftKv.Simulator.Application;
+
+/// <summary>Runs a scenario's feature workloads in every member's process.</summary>
+/// <remarks>
+/// The step <c>app name on</c> creates a workload, and <c>app name action</c> runs one of its actions. Once a member's state has been silently
+/// corrupted, the workloads keep running but their checks are off, because a replica may have acted on a wrong response.
+/// </remarks>
+internal sealed class SimulatedApplication(KeyValueWorkload workload, WorkloadKind[] kinds, Coverage? coverage) : IStoreApplication
+{
+    private const long FinishMicrosMax = 400 * FeatureWorkload.Second;
+
+    // The key-value workload's own leases are shorter, and must expire without help.
+    private const long RevokedMillisMin = 10_000;
+
+    private readonly SortedDictionary<string, FeatureWorkload> _features = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<NodeId, Replica> _replicas = [];
+    private readonly List<string> _actions = [];
+    private readonly int _thread = Environment.CurrentManagedThreadId;
+    private long? _deadline;
+    private bool _isOver;
+
+    public long StoreBytesMax { get; set; }
+
+    public KeyValueWorkload Workload => workload;
+
+    public SimulatedCluster Cluster => workload.Cluster;
+
+    public ClusterMonitor Monitor => field ??= new ClusterMonitor(workload);
+
+    public long Now => workload.Now;
+
+    /// <summary>The replicas that are running and not paused.</summary>
+    public IEnumerable<Replica> Replicas => _replicas.Values.Where(static replica => replica.IsRunning);
+
+    public Replica? Leader => Replicas.FirstOrDefault(replica => replica.Node == Cluster.Leader);
+
+    public async Task ActAsync(string[] words, SimulatedNode node, SplittableRandom random)
+    {
+        WorkloadKind kind = Array.Find(kinds, kind => kind.Name == words[0]) ?? throw new FormatException($"'{words[0]}' is not a workload.");
+        if (words is [_, "on", .. var settings])
+        {
+            _features[kind.Name] = kind.Create(this, settings);
+        }
+        else if (_features.TryGetValue(kind.Name, out FeatureWorkload? feature) && _replicas.TryGetValue(node.Id, out Replica? replica))
+        {
+            _actions.Add(kind.Name);
+            await TryAsync(replica, () => feature.ActAsync(words[1..], replica, random));
+            _actions.Remove(kind.Name);
+        }
+    }
+
+    public void Poll(string? fault)
+    {
+        if (coverage is not null && Cluster.Exercised is null)
+        {
+            coverage.BeginRun();
+            Cluster.Exercised = feature => coverage.Add(feature, Now);
+        }
+        Monitor.Poll(fault?.Split(' ')[0]);
+        coverage?.Add(Monitor.Faults, Now);
+        if (Now > _deadline)
+            throw new SimulationException($"The workloads have not finished {FinishMicrosMax / FeatureWorkload.Second} s after the last fault.");
+        if (_features.Count == 0 || _isOver)
+            return;
+        foreach (SimulatedNode node in Cluster.Nodes.Where(static node => node is { IsWorking: true, IsPaused: false }))
+        {
+            if (_replicas.GetValueOrDefault(node.Id) is not { IsAlive: true })
+                Start(node);
+        }
+        foreach (FeatureWorkload feature in _features.Values)
+            feature.Poll();
+    }
+
+    public Task StopAsync(SimulatedNode node) => _replicas.GetValueOrDefault(node.Id) is { IsAlive: true } one ? one.StopAsync() : Task.CompletedTask;
+
+    public async Task FinishAsync()
+    {
+        if (_features.Count == 0)
+            return;
+        _deadline = Now + FinishMicrosMax;
+        await UntilAsync(() => _actions.Count == 0, 90, () => $"Calls of {string.Join(", ", _actions.Distinct())} have not ended");
+        // A member that stays down can keep the cluster on the first format, which has no leases.
+        if (!workload.WasDistorted && Monitor.Format >= MachineFormat.Second)
+            await Task.WhenAll(_features.Values.Select(static feature => feature.FinishAsync()));
+        _isOver = true;
+        await Task.WhenAll(Replicas.Select(replica => TryAsync(replica, replica.StopAsync)));
+        await UntilAsync(() => Replicas.All(static replica => replica.HasStopped), 30, () => "A scheduler or worker has not stopped");
+        workload.Guard(RevokeLongLeasesAsync());
+        await workload.PauseAsync(1);
+        _deadline = null;
+    }
+
+    /// <summary>Records that an operation of a feature has taken effect.</summary>
+    public void Exercised(Feature feature)
+    {
+        if (Environment.CurrentManagedThreadId != _thread)
+            Cluster.Violation ??= new SimulationException($"{feature} has left the simulation's thread.");
+        Cluster.Exercised?.Invoke(feature);
+    }
+
+    /// <summary>Fails the run after the current event. It does not throw, because the product catches the exceptions of handlers.</summary>
+    public void Fail(string violation)
+    {
+        if (!workload.WasDistorted)
+            Cluster.Violation ??= new SimulationException(violation);
+    }
+
+    public void Require(bool holds, string violation)
+    {
+        if (!holds)
+            Fail(violation);
+    }
+
+    /// <summary>Whether every call since a time had to succeed: the cluster was healthy, and the scenario has no limit that rejects calls.</summary>
+    public bool MustServeSince(long micros) =>
+        Monitor.IsHealthySince(micros) && StoreBytesMax == 0
+        && (workload.StoreFeatures & (StoreFeatures.FewSessions | StoreFeatures.TightBudget)) == 0;
+
+    /// <summary>Returns a random running replica, or the given one if there is none.</summary>
+    public Replica Pick(Replica fallback, SplittableRandom random) =>
+        Replicas.ToArray() is { Length: > 0 } running ? running[random.Next(running.Length)] : fallback;
+
+    /// <summary>Runs a call in a process. Returns false if the store failed the call, or if the process is paused or ends.</summary>
+    public async Task<bool> TryAsync(Replica replica, Func<Task> call)
+    {
+        if (!replica.IsRunning)
+            return false;
+        Task task = CallAsync();
+        if (replica.IsAlive)
+            await KeyValueWorkload.AwaitAsync(task, replica.Node);
+        if (task.Exception?.InnerException is { } failure)
+            Cluster.TraceLine?.Invoke($"{Now,10} n{replica.Node.Id} fails a call: {failure.Message}");
+        bool isAborted = replica.Aborting.IsCancellationRequested;
+        if ((task.IsCanceled && !isAborted) || task.Exception?.InnerException is not (null or RaftKvException or ObjectDisposedException))
+            Fail($"A call on member {replica.Node.Id} ended as {task.Status}: {task.Exception?.InnerException}");
+        return task.IsCompletedSuccessfully;
+
+        async Task CallAsync() => await call();
+    }
+
+    /// <summary>Repeats a call on the leader until it succeeds. The deadline of the final checks bounds the attempts.</summary>
+    public async Task RetryAsync(Func<Replica, Task> call)
+    {
+        while (Leader is not { } leader || !await TryAsync(leader, () => call(leader)))
+            await workload.PauseAsync(ScenarioRun.PollMicros);
+    }
+
+    /// <summary>Reads the keys under a prefix with a linearizable read.</summary>
+    public async Task<IReadOnlyList<KeyValue>> ReadAsync(string prefix)
+    {
+        IReadOnlyList<KeyValue> found = [];
+        await RetryAsync(async leader => found = (await leader.Store.RangeAsync(KeyRange.Prefix(prefix))).Items);
+        return found;
+    }
+
+    /// <summary>Waits for a condition, and fails the run if it takes too long.</summary>
+    public async Task UntilAsync(Func<bool> condition, int secondsMax, Func<string> violation)
+    {
+        for (long end = Now + (secondsMax * FeatureWorkload.Second); !workload.WasDistorted && !condition();)
+        {
+            if (Now > end)
+                Fail($"{violation()} {secondsMax} s after the last fault.");
+            await workload.PauseAsync(ScenarioRun.PollMicros);
+        }
+    }
+
+    /// <summary>Reads the newest state of any undamaged member directly, without a request. Does nothing if no such member is running.</summary>
+    public void Inspect(Action<MvccReadTransaction> read)
+    {
+        if (workload.SoundMembers().MaxBy(static node => node.Machine!.Applied.Index.Value)?.Machine is not KeyValueStateMachine machine)
+            return;
+        try
+        {
+            using MvccReadTransaction view = machine.Store.BeginRead();
+            read(view);
+        }
+        catch (StorageException failure)
+        {
+            // An injected disk fault has hit the read. The member's own checks decide whether that is excused.
+            Cluster.TraceLine?.Invoke($"{Now,10} a store cannot be inspected: {failure.Message}");
+        }
+    }
+
+    private void Start(SimulatedNode node)
+    {
+        Replica replica = new(node, workload.Store(node));
+        _replicas[node.Id] = replica;
+        foreach (FeatureWorkload feature in _features.Values.Where(_ => replica.IsAlive))
+            feature.Start(replica);
+    }
+
+    // A run ends only when all leases are gone, and some of the workloads' leases last for days. The loop ends with the run.
+    private async Task RevokeLongLeasesAsync()
+    {
+        while (true)
+        {
+            List<long> leases = [];
+            Inspect(view => leases = [.. from one in LeaseRecord.ReadAll(view) where one.Record?.TimeToLive >= RevokedMillisMin select one.Id]);
+            if (Cluster.Leader is { IsWorking: true } node && new Replica(node, workload.Store(node)) is var leader)
+                await Task.WhenAll(leases.Select(lease => TryAsync(leader, async () => await leader.Store.Leases.RevokeAsync(lease))));
+            await workload.PauseAsync(FeatureWorkload.Second);
+        }
+    }
+}

@@ -1,0 +1,32 @@
+using RaftKv.Raft;
+using RaftKv.Testing.Scenarios;
+
+namespace RaftKv.Simulator.Application;
+
+/// <summary>Collects one workload's steps for a scenario. Each step has a client of its own, so actions can overlap.</summary>
+internal sealed class WorkloadPlan(string name, Scenario scenario, SplittableRandom random, List<ScenarioStep> steps)
+{
+    public Scenario Scenario => scenario;
+
+    public SplittableRandom Random => random;
+
+    /// <summary>The fault steps after the first second.</summary>
+    public ScenarioStep[] Faults { get; } = [.. scenario.Steps.Where(static step => !step.IsAction && step.AtMicros > FeatureWorkload.Second)];
+
+    public void Enable(string settings = "") => Add(0, $"on {settings}".TrimEnd());
+
+    /// <summary>Adds an action on a random member.</summary>
+    public void Add(long atMicros, string action) =>
+        steps.Add(new ScenarioStep(atMicros, $"do a{steps.Count} {1 + random.Next(scenario.Members)} app {name} {action}"));
+
+    public void Repeat(int count, string action)
+    {
+        for (int i = 0; i < count; i++)
+            Add(DrawTime(), action);
+    }
+
+    /// <summary>Returns a time in the run. Half of them are shortly before a fault, so that the fault interrupts the action.</summary>
+    public long DrawTime() => Faults.Length == 0 || random.Chance(0.5)
+        ? 1 + random.Next(scenario.RunMicros - 1)
+        : Faults[random.Next(Faults.Length)].AtMicros - random.Next(random.Chance(0.5) ? 50_000 : FeatureWorkload.Second);
+}

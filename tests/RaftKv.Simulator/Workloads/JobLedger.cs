@@ -1,0 +1,57 @@
+using System.Globalization;
+using RaftKv.Simulator.Application;
+
+namespace RaftKv.Simulator.Workloads;
+
+/// <summary>Records the attempts of a simulated job, and checks them against each other and against what was committed.</summary>
+internal sealed class JobLedger(SimulatedApplication app)
+{
+    public const string Prefix = "~job/";
+
+    private readonly List<Attempt> _attempts = [];
+
+    public static DateTimeOffset DueTimeOf(KeyValue done) => DateTimeOffset.Parse(done.KeyText[Prefix.Length..], CultureInfo.InvariantCulture);
+
+    public void Start(Attempt attempt)
+    {
+        if (app.Monitor.ClockRatesAgree && attempt.IsActive)
+        {
+            app.Require(!_attempts.Exists(static other => other.IsActive), $"The run for {attempt.Due:O} overlaps another.");
+            app.Require(_attempts.TrueForAll(other => other.Token < attempt.Token), $"The fencing token {attempt.Token} has not increased.");
+        }
+        _attempts.Add(attempt);
+    }
+
+    /// <param name="committed">The keys that the runs have written, each with its attempt's fencing token.</param>
+    public void Check(IReadOnlyList<KeyValue> committed)
+    {
+        Dictionary<DateTimeOffset, KeyValue> done = committed.ToDictionary(DueTimeOf);
+        long newest = committed.Max(static write => write.ModRevision);
+        foreach (IGrouping<DateTimeOffset, Attempt> due in _attempts.GroupBy(static attempt => attempt.Due))
+        {
+            if (!done.Remove(due.Key, out KeyValue? write))
+            {
+                // The job is still running, so the attempts after the last commit may be unfinished.
+                app.Require(due.All(attempt => attempt.Token > newest), $"The run for {due.Key:O} was started, and never committed.");
+                continue;
+            }
+            Attempt last = due.MaxBy(static attempt => attempt.Token)!;
+            app.Require(write.Version == 1, $"The writes for {due.Key:O} were committed {write.Version} times.");
+            app.Require(write.ValueText == $"{last.Token}", $"{due.Key:O} has the writes of attempt {write.ValueText}, but {last.Token} came later.");
+            app.Require(last.HasReturned, $"{due.Key:O} was completed by an attempt that did not finish.");
+        }
+        app.Require(done.Count == 0, "Writes were committed without a run.");
+    }
+
+    /// <param name="Due">Its due time.</param>
+    /// <param name="Token">Its fencing token.</param>
+    /// <param name="IsEntitled">Whether its process runs and has not been told to stop.</param>
+    internal sealed record Attempt(DateTimeOffset Due, long Token, Func<bool> IsEntitled)
+    {
+        public bool HasEnded { get; set; }
+
+        public bool HasReturned { get; set; }
+
+        public bool IsActive => !HasEnded && IsEntitled();
+    }
+}

@@ -1,0 +1,144 @@
+using System.Globalization;
+using RaftKv.Hosting;
+using RaftKv.Hosting.Jobs;
+using RaftKv.Raft;
+using RaftKv.Simulator.Application;
+using RaftKv.Storage.Mvcc;
+using RaftKv.Testing.World;
+using RaftKv.Transactions;
+
+namespace RaftKv.Simulator.Workloads;
+
+/// <summary>Every replica runs the production scheduler of a job whose runs take time and sometimes throw.</summary>
+/// <remarks>
+/// <see cref="JobLedger"/> checks that runs do not overlap and that each is committed once. One wrong clock among three must not make a run early.
+/// After the faults the job must catch up, and run on time by the newest schedule. With <see cref="MissedRuns.RunAll"/>, no due time may be missing.
+/// </remarks>
+internal sealed class JobWorkload(SimulatedApplication app, string[] settings) : FeatureWorkload
+{
+    private const string Name = "report";
+
+    // A replica that is alone trusts its own clock after five seconds.
+    private const long AloneMicrosMax = 4 * Second;
+
+    private static readonly KeyRange Registrations = KeyRange.Prefix($"{JobDefinition.KeyRoot}{Name}/replicas/");
+
+    // Both have a due time every two seconds: one at even seconds, and one at odd seconds.
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(2);
+    private static readonly ScheduleDefinition[] Schedules = [new() { Interval = Period }, new() { Cron = "1/2 * * * * *", TimeZone = "UTC" }];
+
+    private readonly MissedRuns _missed = Enum.Parse<MissedRuns>(settings[0]);
+    private readonly SplittableRandom _random = app.Cluster.Random.Fork("jobs");
+    private readonly JobLedger _ledger = new(app);
+    private readonly List<(Replica Replica, JobScheduler Scheduler, CancellationTokenSource Stop)> _schedulers = [];
+    private (long Registration, long Since)? _alone;
+    private int _schedule;
+    private int _runsOnTime;
+    private bool _hasPeers;
+    private bool _mayFollowWrongClock;
+    private bool _isFinishing;
+
+    public static void Draw(WorkloadPlan plan)
+    {
+        // A replica that is left alone with a clock that is wrong by days would run every due time of those days.
+        bool isFarOff = plan.Scenario.Steps.Any(static step =>
+            step.Words.Split(' ') is ["wallclock", _, var error] && Math.Abs(long.Parse(error, CultureInfo.InvariantCulture)) > 100 * Second);
+        plan.Enable($"{(isFarOff || plan.Random.Chance(0.4) ? MissedRuns.RunOnce : MissedRuns.RunAll)}");
+        plan.Repeat(plan.Random.Chance(0.3) ? 1 : 0, "reschedule");
+    }
+
+    public override void Start(Replica replica)
+    {
+        if (!JobSchedule.TryCreate(Schedules[_schedule], out JobSchedule? schedule, out string? error))
+            throw new SimulationException($"{error}");
+        JobDefinition job = new(Name, schedule, _missed);
+        JobScheduler scheduler = new(
+            replica.Store, job, (run, cancel) => RunAsync(replica, run, cancel), replica.Time, new ServiceLogger(app, replica));
+        CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(replica.Stopping);
+        _schedulers.Add((replica, scheduler, stop));
+        replica.Services.Add(scheduler.RunAsync(stop.Token));
+    }
+
+    // Processes that start from now on have the other schedule.
+    public override Task ActAsync(string[] words, Replica replica, SplittableRandom random)
+    {
+        _schedule = words is ["reschedule"] ? 1 : throw Unknown(words);
+        return Task.CompletedTask;
+    }
+
+    public override void Poll()
+    {
+        _schedulers.RemoveAll(static one => !one.Replica.IsAlive || one.Stop.IsCancellationRequested);
+        app.Inspect(view =>
+        {
+            long[] registered = [.. view.Range(new RangeQuery { Key = Registrations.Start, RangeEnd = Registrations.End!.Value })
+                .Items.Select(static pair => pair.CreateRevision)];
+            _alone = registered is not [var only] ? null : _alone?.Registration == only ? _alone : (only, app.Now);
+            _hasPeers |= registered.Length >= 3 && _schedulers.Count >= 3 && _schedulers.TrueForAll(one => one.Scheduler.State?.HasPeers == true);
+            _hasPeers &= !(app.Now - _alone?.Since > AloneMicrosMax);
+        });
+        int wrong = Math.Max(app.Monitor.JumpedClocks, app.Cluster.Nodes.Count(static node => node.Conditions.WallClockErrorMicros != 0));
+        _mayFollowWrongClock |= wrong > (_hasPeers && app.Monitor.ClockRatesAgree ? 1 : 0);
+    }
+
+    public override async Task FinishAsync()
+    {
+        _isFinishing = true;
+        await CompleteRolloutAsync();
+        // A crashed replica's registration takes ten seconds to expire, and a new leader may extend it. Runs that were completed early are not
+        // repeated, so the job may also rest until the correct time has passed them.
+        await app.UntilAsync(
+            () => _runsOnTime >= 2 && _schedulers.TrueForAll(one => one.Scheduler.Problem is null || !IsSound(one.Replica)),
+            _mayFollowWrongClock ? 165 : 45,
+            () => $"The job does not run on time by its newest schedule ({_schedulers.FirstOrDefault().Scheduler?.State})");
+        IReadOnlyList<KeyValue> committed = await app.ReadAsync(JobLedger.Prefix);
+        _ledger.Check(committed);
+        DateTimeOffset[] times = [.. committed.Select(JobLedger.DueTimeOf)];
+        // A change of the schedule shifts the due times by a second, and during a rollout it can change back.
+        if (_missed == MissedRuns.RunAll && !_mayFollowWrongClock)
+            app.Require(times.Zip(times.Skip(1)).All(pair => pair.Second - pair.First <= Period * (1 + _schedule)), "A missed due time was skipped.");
+    }
+
+    private bool IsSound(Replica replica) => app.Workload.SoundMembers().Contains(replica.Node);
+
+    private async Task CompleteRolloutAsync()
+    {
+        while (_schedulers.Find(one => one.Scheduler.Job.Schedule.Definition != Schedules[_schedule]) is ({ } replica, _, var stop))
+        {
+            stop.Cancel();
+            await app.Workload.PauseAsync(Second / 2);
+            if (replica.IsAlive)
+                Start(replica);
+        }
+    }
+
+    private async Task RunAsync(Replica replica, JobRun run, CancellationToken cancel)
+    {
+        JobLedger.Attempt attempt = new(run.DueTime, run.FencingToken, () => replica.IsRunning && !cancel.IsCancellationRequested);
+        DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockErrorMicros);
+        DateTimeOffset slowest = app.Replicas.Append(replica).Min(static one => one.Time.GetUtcNow());
+        app.Require(_mayFollowWrongClock || run.DueTime <= now, $"The run for {run.DueTime:O} starts early, at {now:O}.");
+        _ledger.Start(attempt);
+        run.CommitOnCompletion(Transaction.Always(Operation.Put($"{JobLedger.Prefix}{run.DueTime:O}", $"{run.FencingToken}")));
+        bool ignoresCancellation = _random.Chance(0.6);
+        try
+        {
+            // Callbacks of the token run on the thread pool, so the job polls it.
+            for (int steps = 1 + _random.Next(_random.Chance(0.2) ? 300 : 20); steps > 0 && !_isFinishing; steps--)
+            {
+                await replica.DelayAsync(50);
+                if (!ignoresCancellation)
+                    cancel.ThrowIfCancellationRequested();
+            }
+            if (!_isFinishing && _random.Chance(0.1))
+                throw new IOException("The job fails.");
+            attempt.HasReturned = true;
+            _runsOnTime += _isFinishing && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _schedule ? 1 : 0;
+            app.Exercised(Feature.Jobs);
+        }
+        finally
+        {
+            attempt.HasEnded = true;
+        }
+    }
+}
