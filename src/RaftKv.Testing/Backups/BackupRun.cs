@@ -30,7 +30,6 @@ internal sealed class BackupRun
     private readonly SplittableRandom _random;
     private readonly SortedDictionary<NodeId, ReplicatedObject<CommandCounter>> _tallies = [];
     private int _faults;
-    private long _erased;
     private bool _areObjectsSound = true;
 
     public BackupRun(Workload workload, bool canSeek, string? keys, int sessionsMax)
@@ -107,18 +106,8 @@ internal sealed class BackupRun
         }
     }
 
-    /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted, and checks erasures.</summary>
-    public void Look(SimulatedNode node)
-    {
-        _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
-        if (!_areObjectsSound || node.Machine is not KeyValueStateMachine { Erasure.Revision: var erased } || erased <= _erased)
-            return;
-        _erased = erased;
-        // An erasure compacts the history, so a revision that is not saved by then can never be restored.
-        long? saved = Site.Target.Written.Where(file => file.Ledger == Site.Ledger).Max(static file => file.Name?.Revision);
-        if (saved < erased - 1 && Site.Ledger.Recorded.Count > 0)
-            throw new SimulationException($"Restore: the history before revision {erased} is erased, but only revision {saved} is saved.");
-    }
+    /// <summary>Called after a member has applied entries. It records whether every member's state is still trusted.</summary>
+    public void Look() => _areObjectsSound &= Site.Cluster.Nodes.All(Site.IsTrusted);
 
     public void Close(NodeId member)
     {
@@ -149,6 +138,8 @@ internal sealed class BackupRun
     /// <summary>Throws if the Restore property is violated.</summary>
     public void Judge()
     {
+        if (!_workload.WasDistorted && Site.Ledger.ErasedUnsaved is { } revision)
+            throw new SimulationException($"Restore: an erasure has compacted revision {revision} before it was saved.");
         new RestoreCheck(Site, _random).CheckAll(samples: 4);
         using RecoveryStory story = new(Site, _random, _areObjectsSound);
         story.Run();

@@ -17,6 +17,8 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
     private readonly List<StoreState> _states = [];
     private readonly HashSet<BackupName> _recorded = [];
     private DateTimeOffset? _lastGood;
+    private (long Erased, long Compacted) _previous;
+    private long? _erasedUnsaved;
     private int _replayed = -1;
 
     /// <summary>The states, oldest first.</summary>
@@ -24,6 +26,9 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
 
     /// <summary>The files that the cluster has reported as saved.</summary>
     public IReadOnlySet<BackupName> Recorded => Replay()._recorded;
+
+    /// <summary>The first revision that an erasure compacted although the backups could still have saved it, or null.</summary>
+    public long? ErasedUnsaved => Replay()._erasedUnsaved;
 
     public void Add(Command command)
     {
@@ -84,5 +89,9 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
         if (backups is { Last: { } saved, Full: { } full } && backups.LastGood != _lastGood)
             _recorded.UnionWith([saved, full]);
         _lastGood = backups.LastGood;
+        long erased = machine.Erasure.Revision;
+        if (erased > _previous.Erased && backups.Last?.Revision is { } newest && newest >= _previous.Compacted && newest < erased)
+            _erasedUnsaved ??= newest + 1;
+        _previous = (erased, view.CompactedRevision);
     }
 }

@@ -68,6 +68,9 @@ public sealed class KeyValueWorkload : Workload
 
     internal IStoreApplication? Application { get; set; }
 
+    // Near its quota, a store may drop all of a history that has the default bound.
+    private bool HasQuota => Application?.StoreBytesMax > 0;
+
     private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
 
     private ErasureRun Erasures => field ??= new ErasureRun(this);
@@ -195,7 +198,7 @@ public sealed class KeyValueWorkload : Workload
             Record(State(node));
             breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
-            if (!WasDistorted)
+            if (!WasDistorted && (!HasQuota || StoreFeatures.HasFlag(StoreFeatures.BoundedHistory)))
                 breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, Compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
@@ -215,7 +218,7 @@ public sealed class KeyValueWorkload : Workload
         // The leader serves the leases and saves the backups. Any member can become the leader, so each needs an open store.
         if (node is { IsWorking: true })
             _ = Store(node);
-        _backups?.Look(node);
+        _backups?.Look();
     }
 
     internal override Scenario Extend(Scenario scenario) => ErasureRun.Extend(ExpiringKey.Extend(OutcomeSteps.Extend(BackupRun.Extend(scenario))));
@@ -411,7 +414,7 @@ public sealed class KeyValueWorkload : Workload
                 && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
             CompactedException compacted when compacted.RequestedRevision == call.AtRevision
-                && call.AtRevision < (StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? compacted.CompactedRevision : Compacted) => false,
+                && call.AtRevision < (StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) || HasQuota ? compacted.CompactedRevision : Compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };
