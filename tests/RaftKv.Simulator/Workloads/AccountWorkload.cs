@@ -14,6 +14,7 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
 {
     private readonly Dictionary<Replica, ReplicatedObject<Account>> _objects = [];
     private readonly List<(int Id, int Index)> _acknowledged = [];
+    private readonly HashSet<Replica> _canaries = [];
     private int _deposits;
 
     public static void Draw(WorkloadPlan plan)
@@ -29,7 +30,8 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
-        ["deposit"] => DepositAsync(replica),
+        // If both builds sent commands, either state could win.
+        ["deposit"] => _canaries.Contains(replica) ? Task.CompletedTask : DepositAsync(replica),
         ["query"] => QueryAsync(replica),
         ["snapshot"] => _objects[replica].SnapshotAsync(),
         ["canary"] => DeployCanaryAsync(replica, app.Pick(replica, random)),
@@ -70,6 +72,7 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
         Account.Entry[] before = await QueryAsync(unchanged);
         if (canary == unchanged || !canary.IsRunning)
             return;
+        _canaries.Add(canary);
         Open(canary, fee: 1);
         await app.TryAsync(canary, () => _objects[canary].SnapshotAsync());
         await app.TryAsync(canary, async () =>
@@ -78,6 +81,7 @@ internal sealed class AccountWorkload(SimulatedApplication app) : FeatureWorkloa
             if (canary.IsAlive)
                 Open(canary, fee: 0);
         });
+        _canaries.Remove(canary);
         Account.Entry[] after = before;
         await app.TryAsync(canary, async () => after = await QueryAsync(canary));
         app.Require(

@@ -1,12 +1,12 @@
+using RaftKv.Simulator;
 using RaftKv.Testing.Scenarios;
-using RaftKv.Testing.Stores;
 
 namespace RaftKv.Testing.Tests.Scenarios;
 
 /// <summary>Scenarios as text, and those of failures that were found once: each must pass since.</summary>
 public sealed class ScenarioTests
 {
-    private static readonly Simulation Store = new(() => new KeyValueWorkload());
+    private static readonly Simulation Store = StoreSimulation.Runner;
 
     public static TheoryData<string> Found =>
     [

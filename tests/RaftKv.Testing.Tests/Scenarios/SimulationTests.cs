@@ -1,3 +1,4 @@
+using RaftKv.Simulator;
 using RaftKv.Testing.Histories;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.Stores;
@@ -12,7 +13,7 @@ public sealed class SimulationTests
 {
     private const int SeedsPerTest = 50;
 
-    private static readonly Simulation Store = new(() => new KeyValueWorkload());
+    private static readonly Simulation Store = StoreSimulation.Runner;
 
     [Long]
     [Theory]
@@ -45,6 +46,20 @@ public sealed class SimulationTests
             // A read of the past may come after its compaction.
             Assert.Empty(workload.History.Calls.Where(call => call.Fate != CallFate.Answered && call.Call.AtRevision == 0));
         }
+    }
+
+    [Long]
+    [Fact]
+    public void A_scenario_with_all_workloads_passes_and_runs_the_same_way_twice()
+    {
+        string[] workloads = ["jobs", "queues", "expiry", "locks", "ranges", "barriers", "semaphores", "objects", "quota"];
+        Scenario all = Enumerable.Range(1, 100_000).Select(static seed => (ulong)seed).Where(StoreSimulation.IsLong).Select(StoreSimulation.Draw)
+            .First(scenario => workloads.All(workload => StoreSimulation.Has(scenario, workload)));
+
+        ScenarioResult first = Store.Run(all);
+
+        Assert.Null(first.Failure);
+        Assert.Equal(first.TraceHash, Store.Run(Scenario.Parse(all.ToString())).TraceHash);
     }
 
     [Long]
