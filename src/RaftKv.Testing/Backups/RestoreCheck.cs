@@ -105,6 +105,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         }
         foreach ((long lease, long left) in found.Remaining.Where(one => had[^1].Leases == found.Leases || had[^1].HasKeysOf(one.Key)))
             Require(left >= had[^1].Remaining[lease], $"{where} leaves lease {lease} {left} ms, but it had {had[^1].Remaining[lease]} ms.");
+        foreach (long lease in had[^1].Remaining.Keys.Where(lease => had[^1].HasKeysOf(lease) && found.HasKeysOf(lease)))
+            Require(found.TimesToLive[lease] == had[^1].TimesToLive[lease], $"{where} gives lease {lease} another time to live.");
         if (isWhole || IsExact(file))
         {
             Require(

@@ -19,6 +19,9 @@ internal sealed record StoreState(
     /// <summary>The remaining milliseconds of each lease, as of the last logged reading of the clock.</summary>
     public required Dictionary<long, long> Remaining { get; init; }
 
+    /// <summary>The milliseconds for which each lease was granted.</summary>
+    public required Dictionary<long, long> TimesToLive { get; init; }
+
     /// <summary>Whether a lease exists and has keys.</summary>
     public bool HasKeysOf(long lease) =>
         Remaining.ContainsKey(lease) && Keys.Values.Any(key => key.Facts.EndsWith($" {lease}", StringComparison.Ordinal));
@@ -44,6 +47,7 @@ internal sealed record StoreState(
             string.Join(' ', records[false]),
             string.Join(' ', records[true]))
         {
+            TimesToLive = leases.ToDictionary(static lease => lease.Id, static lease => lease.Record!.Value.TimeToLive),
             Remaining = leases.ToDictionary(static lease => lease.Id, lease => lease.Record!.Value.RemainingAt(clock.For(lease.Id))),
         };
     }

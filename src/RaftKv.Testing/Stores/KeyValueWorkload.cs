@@ -231,7 +231,8 @@ public sealed class KeyValueWorkload : Workload
         KeyValueStore store = Store(node);
         TimeSpan timeout = TimeSpan.FromSeconds(1);
         await (Application?.StopAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
-        await ((Leases.StoreLeases)store.Leases).SaveTimesAsync(timeout).ConfigureAwait(false);
+        await Task.WhenAll(store.Objects.SnapshotBeforeStopAsync(timeout), ((Leases.StoreLeases)store.Leases).SaveTimesAsync(timeout))
+            .ConfigureAwait(false);
         await (store.Backups?.SaveLastAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
     }
 

@@ -2,6 +2,7 @@ using RaftKv.Commands;
 using RaftKv.Coordination;
 using RaftKv.Raft;
 using RaftKv.Simulator.Application;
+using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.World;
 
 namespace RaftKv.Simulator.Workloads;
@@ -22,6 +23,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     private readonly SimulatedApplication _app;
     private long _consumeAt = long.MaxValue;
     private long _compactAt;
+    private long _faultAt;
 
     public QuotaWorkload(SimulatedApplication app) => (_app, app.StoreBytesMax) = (app, QuotaBytes);
 
@@ -31,36 +33,22 @@ internal sealed class QuotaWorkload : FeatureWorkload
         if (plan.Scenario.DemandsProgress)
             return;
         plan.Enable();
-        plan.Repeat(1, "fill");
+        plan.Repeat(1, plan.Random.Chance(0.75) ? "fill" : "overwrite");
     }
 
     public override void Start(Replica replica) => replica.Services.Add(ConsumeAsync(replica));
 
-    public override async Task ActAsync(string[] words, Replica replica, SplittableRandom random)
+    public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
-        if (words is not ["fill"])
-            throw Unknown(words);
         // Earlier formats have no reserve for consumers.
-        if (_app.Monitor.Format < MachineFormat.Eighth)
-            return;
-        _consumeAt = _app.Now + FillMicrosMax;
-        try
-        {
-            for (int bytes = 0; _app.Now < _consumeAt; bytes += ItemBytes)
-            {
-                _app.Require(bytes <= 2 * QuotaBytes, $"The store has accepted {bytes} bytes, although its quota is {QuotaBytes}.");
-                await replica.Store.Queues.EnqueueAsync(Queue, Enumerable.Range(0, ItemBytes).Select(_ => (byte)random.Next(256)).ToArray());
-            }
-        }
-        catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
-        {
-            _app.Exercised(Feature.Quota);
-            _consumeAt = _app.Now + random.Next(Second);
-        }
-    }
+        ["fill"] => _app.Monitor.Format < MachineFormat.Eighth ? Task.CompletedTask : FillAsync(replica, random),
+        ["overwrite"] => OverwriteAsync(replica.Store, random),
+        _ => throw Unknown(words),
+    };
 
     public override void Poll()
     {
+        _faultAt = _app.Monitor.Faults == FaultClasses.None ? _faultAt : _app.Now;
         foreach (Replica replica in _app.Replicas.Where(static one => one.Node.Machine is KeyValueStateMachine { Alarms.Count: > 0 }))
             _app.Require(replica.Store.Status.WriteRefusal is not null, $"Member {replica.Node.Id} refuses writes, and does not report it.");
         if (_app.Now < _compactAt || !_app.Cluster.Nodes.Any(_app.Monitor.IsFull) || _app.Leader is not { } leader)
@@ -75,6 +63,45 @@ internal sealed class QuotaWorkload : FeatureWorkload
         () => _app.Leader is { } leader && !HasItems() && ((KeyValueStateMachine)leader.Node.Machine!).Alarms.Count == 0,
         60,
         () => HasItems() ? "The queue that filled the store is not drained" : "The store still refuses writes");
+
+    private static byte[] Incompressible(SplittableRandom random) => [.. Enumerable.Range(0, ItemBytes).Select(_ => (byte)random.Next(256))];
+
+    private async Task FillAsync(Replica replica, SplittableRandom random)
+    {
+        _consumeAt = _app.Now + FillMicrosMax;
+        try
+        {
+            for (int bytes = 0; _app.Now < _consumeAt; bytes += ItemBytes)
+            {
+                _app.Require(bytes <= 2 * QuotaBytes, $"The store has accepted {bytes} bytes, although its quota is {QuotaBytes}.");
+                await replica.Store.Queues.EnqueueAsync(Queue, Incompressible(random));
+            }
+        }
+        catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
+        {
+            _app.Exercised(Feature.Quota);
+            _consumeAt = _app.Now + random.Next(Second);
+        }
+    }
+
+    // Writes more than the quota to one key. With the default history bound, the history must go before a write is refused.
+    private async Task OverwriteAsync(KeyValueStore store, SplittableRandom random)
+    {
+        if (store.History.Policy.BoundForObjects(usedBytes: 0) is not { } defaultBound)
+            return;
+        long start = _app.Now;
+        await store.Records.ChangeAsync([defaultBound]);
+        try
+        {
+            for (int bytes = 0; bytes < QuotaBytes; bytes += ItemBytes)
+                await store.PutAsync(KeyRange.Bytes("~overwritten"), Incompressible(random));
+        }
+        catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
+        {
+            bool mayTimeOut = _faultAt > start - Second || _app.Workload.StoreFeatures.HasFlag(StoreFeatures.TightBudget);
+            _app.Require(mayTimeOut, $"A write was refused although only history fills the store: {full.Message}");
+        }
+    }
 
     private bool HasItems()
     {
