@@ -231,7 +231,7 @@ public sealed class KeyValueWorkload : Workload
         KeyValueStore store = Store(node);
         TimeSpan timeout = TimeSpan.FromSeconds(1);
         await (Application?.StopAsync(node) ?? Task.CompletedTask).ConfigureAwait(false);
-        await Task.WhenAll(store.Objects.SnapshotBeforeStopAsync(timeout), ((Leases.StoreLeases)store.Leases).SaveTimesAsync(timeout))
+        await Task.WhenAll(store.SnapshotObjectsAsync(), ((Leases.StoreLeases)store.Leases).SaveTimesAsync(timeout))
             .ConfigureAwait(false);
         await (store.Backups?.SaveLastAsync(timeout) ?? Task.CompletedTask).ConfigureAwait(false);
     }
