@@ -68,6 +68,8 @@ public sealed class KeyValueWorkload : Workload
 
     internal IStoreApplication? Application { get; set; }
 
+    private bool HasHistoryBound => StoreFeatures.HasFlag(StoreFeatures.BoundedHistory);
+
     // Near its quota, a store may drop all of a history that has the default bound.
     private bool HasQuota => Application?.StoreBytesMax > 0;
 
@@ -198,7 +200,7 @@ public sealed class KeyValueWorkload : Workload
             Record(State(node));
             breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
-            if (!WasDistorted && (!HasQuota || StoreFeatures.HasFlag(StoreFeatures.BoundedHistory)))
+            if (!WasDistorted && (HasHistoryBound || !HasQuota))
                 breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, Compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
@@ -287,7 +289,7 @@ public sealed class KeyValueWorkload : Workload
     private KeyValueStoreOptions Options(SimulatedNode node, (string? Current, string? Previous)? keys) => new()
     {
         RequestTimeout = StoreFeatureSetup.RequestTimeout(StoreFeatures, PatientRequestMicros),
-        HistoryBytesMax = StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) ? StoreFeatureSetup.HistoryBytesMax : null,
+        HistoryBytesMax = HasHistoryBound ? StoreFeatureSetup.HistoryBytesMax : null,
         WatchCacheBytes = 4096,
         StoreBytesMax = Application?.StoreBytesMax ?? 0,
         Backup = _backups?.Site.Options(node),
@@ -415,7 +417,7 @@ public sealed class KeyValueWorkload : Workload
                 && (key.StartsWith(Backups.BackupActions.CachePrefix, StringComparison.Ordinal)
                     || key.StartsWith(Objects.ObjectKeys.Root, StringComparison.Ordinal)) => false,
             CompactedException compacted when compacted.RequestedRevision == call.AtRevision
-                && call.AtRevision < (StoreFeatures.HasFlag(StoreFeatures.BoundedHistory) || HasQuota ? compacted.CompactedRevision : Compacted) => false,
+                && call.AtRevision < (HasHistoryBound || HasQuota ? compacted.CompactedRevision : Compacted) => false,
             ObjectDisposedException => !call.IsReadOnly,
             _ => null,
         };

@@ -119,7 +119,7 @@ internal sealed class ExpiryWorkload : FeatureWorkload
     }
 
     // A restore of a revision in between needs this lease, although it may be gone before the next backup.
-    private async Task RevokeAsync(Replica replica, SplittableRandom random)
+    private static async Task RevokeAsync(Replica replica, SplittableRandom random)
     {
         long lease = (await replica.Store.Leases.GrantAsync(TimeSpan.FromDays(30))).Id;
         for (int left = 3; left > 0; left--)
