@@ -90,7 +90,9 @@ internal sealed class StateLedger(byte[]? origin, int sessionsMax = SessionTable
             _recorded.UnionWith([saved, full]);
         _lastGood = backups.LastGood;
         long erased = machine.Erasure.Revision;
-        if (erased > _previous.Erased && backups.Last?.Revision is { } newest && newest >= _previous.Compacted && newest < erased)
+        // A chain of files offers no restore points until its full backup is saved, and none after a gap.
+        long? newest = backups.Last is { } file && _recorded.Contains(file) ? file.Revision : null;
+        if (erased > _previous.Erased && newest >= _previous.Compacted && newest < erased)
             _erasedUnsaved ??= newest + 1;
         _previous = (erased, view.CompactedRevision);
     }
