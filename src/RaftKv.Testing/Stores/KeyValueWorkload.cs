@@ -70,7 +70,7 @@ public sealed class KeyValueWorkload : Workload
 
     private bool HasHistoryBound => StoreFeatures.HasFlag(StoreFeatures.BoundedHistory);
 
-    // Near its quota, a store may drop all of a history that has the default bound.
+    // Near its quota, a store may drop all of a history that has the default bound. One value that fills it is also most of a small bound.
     private bool HasQuota => Application?.StoreBytesMax > 0;
 
     private OutcomeWorkload Outcomes => field ??= new OutcomeWorkload(this);
@@ -200,7 +200,7 @@ public sealed class KeyValueWorkload : Workload
             Record(State(node));
             breaches.AddRange([.. KeysLeft(node, LeaseLock.Prefix), .. KeysLeft(node, ExpiringKey.Prefix)]);
             breaches.AddRange(Outcomes.Judge(Machine(node).Store));
-            if (!WasDistorted && (HasHistoryBound || !HasQuota))
+            if (!WasDistorted && !HasQuota)
                 breaches.AddRange(StoreFeatureSetup.JudgeHistory(Machine(node).Store, Compacted));
             breaches.AddRange(Machine(node).Store.Check().Defects.Select(defect => $"member {node.Id}: {defect}"));
         }
