@@ -52,4 +52,33 @@ public sealed class RaftCoreTests
             core.Tick();
         Assert.IsType<CoreFaulted>(Assert.Single(core.TakeReady().Events.ToArray()));
     }
+
+    [Fact]
+    public void A_bootstrap_writes_the_first_entry_in_term_1_and_happens_only_once()
+    {
+        RaftCore core = new(new RaftOptions { Self = new NodeId(1) }, new() { Configuration = Configuration.Empty }, new(1));
+        Assert.False(core.Bootstrap(Configuration.Empty));
+        Assert.True(core.Bootstrap(Configuration.Of(1, 2)));
+        Assert.False(core.Bootstrap(Configuration.Of(1, 3)));
+        Assert.Equal((1, 1, Configuration.Of(1, 2)), (core.Term.Value, core.Status.Last.Index.Value, core.Status.Configuration));
+    }
+
+    [Fact]
+    public void A_faulted_leader_sends_nothing_and_ignores_further_input()
+    {
+        Script group = new();
+        group.Run("nodes 2", "elect 1");
+        RaftCore core = group[1];
+        core.Propose(1, default);
+        core.Applied(new LogIndex(99));
+        core.Limit(new EntryLimits(0, 1, 0));
+        Assert.Equal(core.Protocol.Options.EntryLimits, core.Protocol.Limits);
+        Assert.True(core.TakeReady() is { SendNow.IsEmpty: true, Persist: null, Events.Span: [CoreFaulted] });
+    }
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(4)]
+    public void Only_a_voter_that_is_leaving_can_be_listed_as_a_future_learner(long member) => Assert.Throws<ArgumentException>(
+        () => new Configuration(Configuration.Of(1, 2).Voters, Configuration.Of(1, 2, 3).Voters, learnersNext: [new NodeId(member)]));
 }

@@ -10,4 +10,11 @@ public sealed class SplittableRandomTests
         new SplittableRandom(7).NextBytes(bytes);
         Assert.All(bytes, value => Assert.Equal((byte)numbers.NextUInt64(), value));
     }
+
+    [Fact]
+    public void A_chance_comes_true_as_often_as_its_probability_says()
+    {
+        SplittableRandom random = new(7);
+        Assert.InRange(Enumerable.Range(0, 1000).Count(_ => random.Chance(0.2)), 150, 250);
+    }
 }

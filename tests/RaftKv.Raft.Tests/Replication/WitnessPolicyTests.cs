@@ -86,4 +86,14 @@ public sealed class WitnessPolicyTests
         _group.Run("gone 1 3", "settle");
         Assert.Equal((0, false), State);
     }
+
+    [Fact]
+    public void A_silent_follower_counts_as_down_after_an_election_timeout_even_without_writes()
+    {
+        _group.Run("nodes 3 witness=3", "elect 1", "crash 2");
+        _group.Pass(9);
+        Assert.Equal((0, false), State);
+        _group.Pass(1);
+        Assert.Equal((0, true), State);
+    }
 }

@@ -61,4 +61,36 @@ public sealed class FollowerTests
         ReadOnlyMemory<Entry> entries = new[] { new Entry(valid.Entries.Span[0].Position, kind, new byte[1]) };
         Assert.Equal(ReceiveStatus.Malformed, _group[2].Receive(MessageDamage.CopyWith(valid, nameof(valid.Entries), entries)));
     }
+
+    [Theory]
+    [InlineData(ProposeStatus.Appended, 2, 1)]
+    [InlineData(ProposeStatus.Appended, -1, 1)]
+    [InlineData(ProposeStatus.Appended, 0, -1)]
+    [InlineData(ProposeStatus.Appended, 1, 0)]
+    [InlineData((ProposeStatus)77, 1, 1)]
+    public void An_impossible_result_of_a_proposal_is_rejected(ProposeStatus status, long term, long index)
+    {
+        _group.Run("nodes 2", "elect 1");
+        ProposalResult[] results = [new(1, status, new LogPosition(new Term(term), new LogIndex(index)), NodeId.None)];
+        ProposeResponse response = new() { Header = _group[1].Protocol.HeaderTo(new NodeId(2)), Session = 0, Results = results };
+        Assert.Equal(ReceiveStatus.Malformed, _group[2].Receive(response));
+    }
+
+    [Fact]
+    public void A_follower_does_not_quiesce_before_it_has_applied_everything()
+    {
+        _group.Run("nodes 3 quiesce=3 machines=slow", "elect 1", "apply 1", "apply 3", "tick 1 count=3", "deliver");
+        Assert.Equal((false, true), (_group[2].Status.IsQuiesced, _group[3].Status.IsQuiesced));
+        _group.Run("unreachable 3 1");
+        Assert.False(_group[3].Status.IsQuiesced);
+    }
+
+    [Fact]
+    public void A_snapshot_that_is_installed_without_a_leader_ends_its_transfer_silently()
+    {
+        _group.Run("nodes 3", "elect 1", "cut 3", "propose 1 a", "settle", "compact 1", "mend", "unreachable 1 3", "settle");
+        _group.Run("gone 3 1", "drop", "install 3", "progress 3");
+        Assert.Equal(new LogIndex(2), _group[3].Commit);
+        Assert.Empty(InFlight);
+    }
 }

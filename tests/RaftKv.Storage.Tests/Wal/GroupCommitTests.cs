@@ -3,7 +3,7 @@ using RaftKv.Testing.Disk;
 
 namespace RaftKv.Storage.Tests.Wal;
 
-/// <summary>Several batches that share one write.</summary>
+/// <summary>Batches that share a write, or that overlap with other calls.</summary>
 public sealed class GroupCommitTests
 {
     [Fact]
@@ -44,6 +44,45 @@ public sealed class GroupCommitTests
 
         Assert.All(callers, caller => Assert.True(caller.Join(patience)));
         Assert.Equal(4, written);
+    }
+
+    [Fact]
+    public void An_entry_that_is_released_during_its_write_still_replaces_the_later_entries()
+    {
+        SimulatedDisk disk = WalWorld.Disk();
+        using WriteAheadLog log = WalWorld.Open(disk);
+        WalWorld.Fill(log, 5);
+        disk.Faults = _ =>
+        {
+            log.Release(1, 3);
+            return DiskFault.None;
+        };
+        log.Append(WalWorld.Entry(1, 2, 8, "new"));
+        disk.Faults = null;
+        Assert.Equal((4, 3), (log.FirstIndex(1), log.LastIndex(1)));
+    }
+
+    [Fact]
+    public void A_cleared_batch_is_empty()
+    {
+        WalBatch batch = WalWorld.Entry(1, 1, 7, "a");
+        batch.Clear();
+        Assert.Equal((true, 0), (batch.IsEmpty, batch.Bytes));
+    }
+
+    [Fact]
+    public void Entries_below_the_sample_size_are_compressed_and_neighbors_are_read_together()
+    {
+        SimulatedDisk disk = WalWorld.Disk();
+        WalOptions options = new() { SegmentBytes = WalWorld.SegmentBytes, CompressionThresholdBytes = 100, PreparesAhead = false };
+        using WriteAheadLog log = WriteAheadLog.Open(disk.Root, options);
+        byte[] noise = new byte[3000];
+        new Raft.SplittableRandom(1).NextBytes(noise);
+        log.Append(WalWorld.With(batch => batch.AddEntry(1, 1, 7, 0, noise)));
+        log.Append(WalWorld.With(batch => batch.AddEntry(1, 2, 7, 0, new byte[200])));
+        WalWorld.Fill(log, 99);
+        long before = disk.Reads;
+        Assert.Equal((101, 1), (log.Read(1, 1, 101, long.MaxValue, []), disk.Reads - before));
     }
 
     private static AppendRequest Request(long index)

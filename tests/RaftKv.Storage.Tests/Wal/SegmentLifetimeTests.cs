@@ -63,4 +63,42 @@ public sealed class SegmentLifetimeTests
         Assert.Throws<ArgumentOutOfRangeException>(name, () => WriteAheadLog.Open(_disk.Root, options));
         Assert.Empty(_disk.Files());
     }
+
+    [Fact]
+    public void An_erasure_does_not_continue_in_a_prepared_file_that_has_old_records()
+    {
+        using WriteAheadLog log = WalWorld.Open(_disk, isAhead: true);
+        WalWorld.Fill(log, 20);
+        log.Append(WalWorld.Entry(1, 21, 7, "secret"));
+        WalWorld.Fill(log, 49);
+        log.Release(1, 70);
+        WalWorld.Fill(log, 30);
+        log.BeginErasure();
+        log.Release(1, 100);
+        Assert.True(log.CanErase && log.TryFinishErasure());
+        Assert.All(_disk.Files(), file => Assert.Equal(-1, _disk.ReadFile(file).AsSpan().IndexOf("secret"u8)));
+    }
+
+    [Fact]
+    public void Every_segment_is_prepared_ahead_and_not_only_the_first()
+    {
+        using (NextSegment next = new(new SegmentFiles(_disk.Root, WalWorld.Options), identity: 1))
+        {
+            next.Begin(1, isInline: false);
+            next.Take(1, 0).Dispose();
+            next.Begin(2, isInline: false);
+        }
+
+        Assert.Equal(2, _disk.Files().Count);
+    }
+
+    [Fact]
+    public void Space_is_low_when_fewer_than_two_more_segments_fit()
+    {
+        _disk.CapacityBytes = 3 * WalWorld.SegmentBytes;
+        using WriteAheadLog log = WalWorld.Open(_disk);
+        Assert.False(log.IsLowOnSpace);
+        WalWorld.Fill(log, 60);
+        Assert.True(log.IsLowOnSpace);
+    }
 }

@@ -16,6 +16,8 @@ public sealed class SegmentRecoveryTests
         Zero(2, 0, SegmentHeader.AreaBytes);
         using WriteAheadLog log = OpenDamaged();
         Assert.Equal(new WalLoss(1, held[0], held[^1], false), Assert.Single(Assert.Single(log.Recovery.Damage).Lost));
+        WalWorld.Fill(log, 60);
+        Assert.Contains(SegmentHeader.FileName(2), _disk.Files());
     }
 
     [Fact]
@@ -78,6 +80,7 @@ public sealed class SegmentRecoveryTests
         Zero(1, entries[2].Offset + RecordHeader.Bytes, 1);
         using WriteAheadLog log = WalWorld.Open(_disk);
         Assert.NotNull(log.Recovery.TornTail);
+        Assert.False(_disk.ReadFile(SegmentHeader.FileName(1)).AsSpan((int)entries[1].Offset).ContainsAnyExcept((byte)0));
         Assert.Equal((1, WalWorld.SegmentBytes), (log.LastIndex(1), _disk.ReadFile(SegmentHeader.FileName(1)).Length));
     }
 
@@ -94,6 +97,48 @@ public sealed class SegmentRecoveryTests
     [InlineData("0000000000000000000.wal")]
     [InlineData("1.wal")]
     public void A_file_whose_name_only_resembles_a_segment_is_ignored(string name) => Assert.False(SegmentHeader.TryParseFileName(name, out _));
+
+    [Fact]
+    public void A_repair_of_an_entry_in_a_released_segment_is_ignored()
+    {
+        Write(_disk, log =>
+        {
+            WalWorld.Fill(log, 80);
+            log.Append(WalWorld.With(batch => batch.AddRepair(1, 5, 6, 0, [])));
+            log.Release(1, 70);
+        });
+        using WriteAheadLog log = WalWorld.Open(_disk);
+        Assert.Equal([(71L, 7L)], log.TagRuns(1));
+    }
+
+    [Fact]
+    public void A_loss_stays_unknown_until_a_whole_segment_start_follows_it()
+    {
+        Write(_disk, log =>
+        {
+            WalWorld.Fill(log, 80);
+            log.Append(WalWorld.Entry(2, 1, 7, "only in the second segment"));
+            WalWorld.Fill(log, 60);
+        });
+        _disk.Root.Delete(SegmentHeader.FileName(2));
+        Zero(3, Records(3, "GroupStart")[1].Offset, 8);
+        using WriteAheadLog log = OpenDamaged();
+        Assert.Equal([false, false], log.Recovery.Damage.Select(damage => damage.LossIsKnown));
+    }
+
+    [Fact]
+    public void Opening_makes_the_name_of_a_segment_durable_that_a_killed_process_had_created()
+    {
+        Write(_disk, log => WalWorld.Fill(log, 1));
+        List<DiskOperationKind> operations = [];
+        _disk.Faults = operation =>
+        {
+            operations.Add(operation.Kind);
+            return DiskFault.None;
+        };
+        using WriteAheadLog log = WalWorld.Open(_disk);
+        Assert.Equal([DiskOperationKind.Flush, DiskOperationKind.FlushDirectory], operations.Where(kind => kind != DiskOperationKind.Read));
+    }
 
     private static void Write(SimulatedDisk disk, Action<WriteAheadLog> write)
     {

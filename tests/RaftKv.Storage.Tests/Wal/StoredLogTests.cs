@@ -70,6 +70,7 @@ public sealed class StoredLogTests
         using WriteAheadLog log = WriteAheadLog.OpenExisting(store)!;
 
         Assert.Equal([0], log.Recovery.DoubtfulGroups);
+        Assert.False(log.Recovery.Damage[0].LossIsKnown);
         Assert.Equal(new WalLoss(0, 1, 0, State: true), Assert.Single(Assert.Single(log.Recovery.Damage).Lost));
         Assert.Equal(6, store.Entries);
         log.Append(WalWorld.With(batch => batch.SetState(0, [4])));
@@ -120,12 +121,34 @@ public sealed class StoredLogTests
     {
         SimulatedDisk disk = WalWorld.Disk();
         using (FlushMark written = new(disk.Root, identity: 9))
-            Array.ForEach([1L, 16, 32], written.Record);
+            Array.ForEach([1L, 16], written.Record);
+        using (FlushMark reopened = new(disk.Root, identity: 9))
+            reopened.Record(32);
+        Assert.Equal(3 * 4096, disk.ReadFile(FlushMark.FileName).Length);
         disk.Corrupt(FlushMark.FileName, block * 4096);
 
         using FlushMark mark = new(disk.Root, identity: 9), foreign = new(disk.Root, identity: 8);
 
         Assert.Equal((expected, 0), (mark.Flushes, foreign.Flushes));
+    }
+
+    [Theory]
+    [InlineData(1, 6)]
+    [InlineData(6, 6)]
+    [InlineData(9, 9)]
+    public void A_release_is_durable_and_a_store_that_lost_it_is_detected(long through, long last)
+    {
+        SimulatedDisk marks = WalWorld.Disk();
+        using JournalStore store = Filled(), rolledBack = Filled();
+        using WriteAheadLog log = WriteAheadLog.OpenExisting(store, marks.Root)!;
+        log.Release(0, through);
+        string released = Describe(log);
+        log.Dispose();
+
+        using WriteAheadLog same = WriteAheadLog.OpenExisting(store, marks.Root)!, older = WriteAheadLog.OpenExisting(rolledBack, marks.Root)!;
+
+        Assert.Equal((through + 1, last, released), (same.FirstIndex(0), same.LastIndex(0), Describe(same)));
+        Assert.Equal((0, 1), (same.Recovery.Damage.Count, older.Recovery.Damage.Count));
     }
 
     private static JournalStore Filled()
