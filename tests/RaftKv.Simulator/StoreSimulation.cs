@@ -37,6 +37,9 @@ public static class StoreSimulation
         SplittableRandom random = new SplittableRandom(seed).Fork("application");
         bool isLong = IsLong(seed);
         Scenario scenario = isLong ? LongScenarios.Draw(seed) : DrawKeyValue(seed);
+        // These workloads run on every member, but a witness refuses requests.
+        if (scenario.Steps.Any(static step => step.Words == "witness"))
+            return scenario;
         // The first build has no leases, which nearly all of these workloads need.
         if (!isLong && (scenario.Build == Builds.First || !random.Chance(ApplicationShare)))
             return scenario;

@@ -27,8 +27,8 @@ internal sealed class LivenessPhase(
         run.Cluster.Network.Heal();
         run.Cluster.Network.Bandwidth.Restore();
         run.Cluster.Network.Faults = Network.NetworkFaults.None;
-        // Skip the first phase during a membership change, because the quorum is unclear.
-        if (!atlas.IsChanging && Core() is { } core)
+        // Skip the first phase during a membership change, because the quorum is unclear. With a witness, not every quorum has the data.
+        if (!atlas.IsChanging && !run.Cluster.Nodes.Any(node => node.IsWitness) && Core() is { } core)
         {
             atlas.Spared = [.. core.Select(node => node.Id)];
             foreach (SimulatedNode node in run.Cluster.Nodes)
@@ -66,7 +66,7 @@ internal sealed class LivenessPhase(
 
     // The members that must serve in the end: all except the damaged ones whose disks could not be replaced.
     private List<SimulatedNode> Members() =>
-        [.. run.Cluster.Nodes.Where(node => atlas.IsMember(node.Id) && (!run.IsDamaged(node) || atlas.IsReplaced(node.Id)))];
+        [.. run.Cluster.Nodes.Where(node => atlas.IsMember(node.Id) && !node.IsWitness && (!run.IsDamaged(node) || atlas.IsReplaced(node.Id)))];
 
     // Whether the membership is settled, all new disks are admitted, all removed members have stopped, the newest format is active, and all members
     // know the cluster's identity.
@@ -91,7 +91,7 @@ internal sealed class LivenessPhase(
     {
         foreach (SimulatedNode node in run.Cluster.Nodes.Where(node => node.IsWorking && (!atlas.IsDistorted(node.Id) || AreCompared())))
         {
-            if (Fingerprint(node) is { } fingerprint)
+            if (!node.IsWitness && Fingerprint(node) is { } fingerprint)
                 yield return fingerprint;
         }
     }
@@ -122,7 +122,7 @@ internal sealed class LivenessPhase(
     {
         long end = run.Cluster.NowMicros + LivenessMicrosMax;
         SortedSet<NodeId> served = [];
-        foreach (SimulatedNode node in asked)
+        foreach (SimulatedNode node in asked.Where(node => !node.IsWitness))
             _ = run.GuardAsync(ProbeAsync(node, served, end));
         while (!nodes().TrueForAll(node => served.Contains(node.Id)) || !isDone())
         {

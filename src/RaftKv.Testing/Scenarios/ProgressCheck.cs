@@ -47,6 +47,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
     private int _clients;
     private bool _isEnding;
 
+    private int Voters => scenario.Members + _cluster.Nodes.Count(node => node.IsWitness);
+
     // How long a request may take. An election needs up to four flushes and may be repeated, and each request is a write followed by a read.
     private long PatienceMicros => 15_000_000 + (16 * scenario.FlushMicrosMax);
 
@@ -171,8 +173,8 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
 
     private bool IsSlowerThanQuorum(SimulatedNode leader, bool healthyOnly = false) =>
         (leader.Conditions.DiskHangs || leader.Conditions.FlushMicros > SlowFlushMicros)
-        && 2 * _cluster.Nodes.Take(scenario.Members).Count(
-            other => other != leader && other.Conditions.FlushMicros == 0 && !(healthyOnly && _faulty.Contains(other.Id))) > scenario.Members;
+        && 2 * _cluster.Nodes.Take(Voters).Count(
+            other => other != leader && other.Conditions.FlushMicros == 0 && !(healthyOnly && _faulty.Contains(other.Id))) > Voters;
 
     private void CheckDamage()
     {
@@ -199,7 +201,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
         long logBytesMax = _cluster.Options.LogBytesKeptMax + (SegmentsMax * segmentBytes) + (SlowBatches * batchBytes);
         if (scenario.ExtraGroups > 0)
             logBytesMax *= LogCompactor.GainMin;
-        foreach (SimulatedNode node in _cluster.Nodes.Take(scenario.Members).Where(node => !_faulty.Contains(node.Id)))
+        foreach (SimulatedNode node in _cluster.Nodes.Take(Voters).Where(node => !_faulty.Contains(node.Id)))
         {
             if (!node.HasLogStore && node.Disk.BytesUnder("wal/") is var log && log > logBytesMax)
                 throw Violation($"the log of member {node.Id} has {log} bytes, but its bound is {logBytesMax}");

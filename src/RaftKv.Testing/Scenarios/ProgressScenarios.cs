@@ -10,6 +10,9 @@ internal sealed class ProgressScenarios
     // Faults begin after the first election.
     private const long OnsetMicros = 3_000_000;
 
+
+    // With a witness, they begin this much later, because it has to join first.
+    private const long JoinMicros = 3_000_000;
     private const long BulkPauseMicros = 200_000;
     private const int BulkBytes = 8192;
 
@@ -19,14 +22,16 @@ internal sealed class ProgressScenarios
 
     private readonly SplittableRandom _random;
     private readonly List<ScenarioStep> _steps = [];
+    private readonly bool _hasWitness;
     private readonly int _members;
     private readonly long _flushMicros;
     private readonly long _runMicros;
 
-    private ProgressScenarios(SplittableRandom random)
+    private ProgressScenarios(SplittableRandom random, bool hasWitness)
     {
         _random = random;
-        _members = random.Chance(0.8) ? 3 : 5;
+        _hasWitness = hasWitness;
+        _members = (random.Chance(0.8) ? 3 : 5) - (hasWitness ? 1 : 0);
         _flushMicros = random.Chance(0.55) ? FlushMicros[random.Next(FlushMicros.Length)] : 0;
         _runMicros = OnsetMicros + 12_000_000 + (2 * _flushMicros);
     }
@@ -35,7 +40,8 @@ internal sealed class ProgressScenarios
     public static Scenario? Draw(ulong seed, Workload workload)
     {
         SplittableRandom random = new SplittableRandom(seed).Fork("progress");
-        return random.Next(6) == 0 ? new ProgressScenarios(random).Build(seed, workload) : null;
+        bool hasWitness = new SplittableRandom(seed).Fork("witness").Chance(0.25);
+        return random.Next(6) == 0 ? new ProgressScenarios(random, hasWitness).Build(seed, workload) : null;
     }
 
     /// <summary>The maximum number of bytes that the bulk clients write in the given time.</summary>
@@ -52,8 +58,15 @@ internal sealed class ProgressScenarios
             AttestationTicks = _random.Chance(0.7) ? 0 : 20 + _random.Next(40),
             FaultsPerSecond = new Dictionary<string, double>(),
         }));
-        AddSlowness();
-        AddFault(1 + _random.Next(_members));
+        if (_hasWitness)
+        {
+            AddWitnessAndFault();
+        }
+        else
+        {
+            AddSlowness();
+            AddFault(1 + _random.Next(_members));
+        }
         // Leave out the workload's own faults, because they could hit a second member and take the quorum.
         IEnumerable<ScenarioStep> steps = calm.Steps.Where(step => step.IsAction).Concat(_steps);
         Scenario scenario = calm.With([.. steps.Where(step => step.AtMicros < _runMicros).OrderBy(step => step.AtMicros)]);
@@ -61,8 +74,34 @@ internal sealed class ProgressScenarios
         scenario.StoreFeatures &= ~StoreFeatures.TightBudget;
         scenario.DemandsProgress = true;
         SplittableRandom groups = new SplittableRandom(seed).Fork("groups");
-        scenario.ExtraGroups = groups.Chance(0.3) ? 4 + groups.Next(8) : 0;
+        // The extra groups have only the initial members, which tolerate one failure fewer without the witness.
+        scenario.ExtraGroups = groups.Chance(0.3) && !_hasWitness ? 4 + groups.Next(8) : 0;
         return scenario;
+    }
+
+    // A full member with a slow disk counts as down, so slow disks are combined only with faults of the witness.
+    private void AddWitnessAndFault()
+    {
+        _steps.Add(new ScenarioStep(0, "witness"));
+        int victim = 1 + _random.Next(_members);
+        switch (_random.Next(4))
+        {
+            case 0:
+                AddSlowness();
+                if (_random.Chance(0.5))
+                    AddRecurring(OnsetMicros, _members + 1);
+                break;
+            case 1:
+                // The victim reaches only the witness for less than an election timeout, and then fails.
+                foreach (int other in Enumerable.Range(1, _members).Where(member => member != victim))
+                    Add(OnsetMicros, $"cut {victim} {other}");
+                Add(OnsetMicros, $"do bulk0 {victim} bulk {BulkBytes}");
+                Add(OnsetMicros + 100_000 + _random.Next(400_000), $"{(_random.Chance(0.5) ? "kill" : "crash")} {victim}");
+                break;
+            default:
+                AddFault(victim);
+                break;
+        }
     }
 
     private void AddSlowness()
@@ -105,7 +144,7 @@ internal sealed class ProgressScenarios
     // Makes a new learner, or a follower that has missed too much, fetch the state more slowly than the log grows.
     private void AddSlowTransfer(long at, int victim)
     {
-        if (_random.Chance(0.5))
+        if (_random.Chance(0.5) && !_hasWitness)
         {
             victim = _members + 1;
             Add(at + 1_000_000, $"learner");
@@ -140,5 +179,6 @@ internal sealed class ProgressScenarios
         }
     }
 
-    private void Add(long atMicros, FormattableString words) => _steps.Add(new ScenarioStep(atMicros, FormattableString.Invariant(words)));
+    private void Add(long atMicros, FormattableString words) =>
+        _steps.Add(new ScenarioStep(atMicros + (_hasWitness ? JoinMicros : 0), FormattableString.Invariant(words)));
 }

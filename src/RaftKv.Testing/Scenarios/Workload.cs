@@ -15,7 +15,8 @@ public abstract class Workload
     private ScenarioRun? _run;
 
     /// <summary>The members, in ascending order of ID.</summary>
-    protected IReadOnlyList<SimulatedNode> Nodes => Run.Cluster.Nodes;
+    protected IReadOnlyList<SimulatedNode> Nodes =>
+        Run.Cluster.Nodes is [.., { IsWitness: true }] all ? [.. all.SkipLast(1)] : Run.Cluster.Nodes;
 
     /// <summary>Virtual time since the run began.</summary>
     /// <value>Microseconds.</value>

@@ -41,6 +41,9 @@ public sealed class SimulatedNode : INetworkMember
     /// <summary>The member's ID.</summary>
     public NodeId Id { get; }
 
+    /// <summary>Whether a scenario has started this node to be a witness. Clients do not use it, and it has no state to compare.</summary>
+    internal bool IsWitness { get; set; }
+
     /// <summary>The member's disk; it outlives crashes.</summary>
     public SimulatedDisk Disk { get; private set; }
 

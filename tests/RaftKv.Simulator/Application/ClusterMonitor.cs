@@ -140,7 +140,7 @@ internal sealed class ClusterMonitor(KeyValueWorkload workload)
             | If(hasJumped || hasWrongRate, FaultClasses.Clock)
             | If(now.EntryBytesMax is not null || workload.Now < node.OverloadedUntilMicros, FaultClasses.Memory)
             | If(isSlow || node.Disk.CapacityBytes != long.MaxValue, FaultClasses.Disk)
-            | If(node.IsWorking && !hasDiverged && !workload.SoundMembers().Contains(node), FaultClasses.Damage)
+            | If(node is { IsWorking: true, IsWitness: false } && !hasDiverged && !workload.SoundMembers().Contains(node), FaultClasses.Damage)
             | If(hasDiverged, FaultClasses.Divergence);
 
         static FaultClasses If(bool holds, FaultClasses fault) => holds ? fault : FaultClasses.None;

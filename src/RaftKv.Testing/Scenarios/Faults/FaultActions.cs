@@ -60,6 +60,7 @@ namespace RaftKv.Testing.Scenarios;
 ///   volume n             switch to an empty disk regardless of the fault atlas, and back at the next such step; never generated
 /// Membership and builds
 ///   come, learner     add a new node as a member, or as a learner
+///   witness           add a new node as a witness; it must be the last node, and the fault atlas does not know that it has no data
 ///   leave n, replace n, demote n, promote n
 ///   upgrade n, downgrade n    restart the process with the next or the previous build
 ///   activate          activate the newest log format that every member supports, if that is not automatic
@@ -110,6 +111,9 @@ internal sealed class FaultActions
                 break;
             case ("learner", []):
                 _membership.Come(asLearner: true);
+                break;
+            case ("witness", []):
+                _membership.AddWitness();
                 break;
             case ("activate", []):
                 ActivateFormat();

@@ -22,6 +22,22 @@ internal sealed class MembershipActions(SimulatedCluster cluster, FaultAtlas atl
         Ask(leader, asLearner ? MembershipChange.AddLearner(node.Id, address) : MembershipChange.Add(node.Id, address), NodeId.None);
     }
 
+    /// <summary>Starts a new node, and asks each leader to add it as a witness until one has done so.</summary>
+    public void AddWitness()
+    {
+        SimulatedNode node = cluster.AddNode();
+        node.IsWitness = true;
+        Retry();
+
+        void Retry()
+        {
+            if (!atlas.IsChanging && !atlas.WasMember(node.Id) && Leader() is { } leader)
+                Ask(leader, MembershipChange.AddWitness(node.Id, SimulatedCluster.AddressOf(node.Id)), NodeId.None);
+            if (!atlas.WasMember(node.Id))
+                cluster.Events.After(cluster.Options.TickMicros, Retry);
+        }
+    }
+
     /// <summary>Asks the leader to activate the newest log format that every member supports.</summary>
     public void Activate()
     {
