@@ -13,6 +13,19 @@ public sealed class LeaseRouteTests
     private static CancellationToken Cancel => TestContext.Current.CancellationToken;
 
     [Fact]
+    public void A_renewal_succeeds_although_every_response_arrives_after_the_request_was_repeated()
+    {
+        StoreWorld world = new(seed: 1, format: MachineFormat.Newest);
+        KeyValueStore follower = world.Store(world.Cluster.Nodes.First(node => node != world.Cluster.Leader));
+        world.Run(follower.Leases.GrantAsync(TimeSpan.FromMinutes(1), 5, Cancel));
+
+        // A renewal takes two round trips: one to the leader, and one to confirm its leadership.
+        world.Cluster.Network.Faults = new() { DelayMicrosMin = Second / 4, DelayMicrosMax = Second / 4 };
+
+        Assert.Equal(5, world.Run(follower.Leases.KeepAliveAsync(5, Cancel)).Id);
+    }
+
+    [Fact]
     public void A_response_to_a_members_previous_process_does_not_renew_another_lease()
     {
         StoreWorld world = new(seed: 1, format: MachineFormat.Newest);

@@ -246,7 +246,8 @@ internal sealed class UpgradeWorkload : Workload
         _ = asked.ContinueWith(_ => End(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         await over.Task;
         node.Gone -= End;
-        member.Damage ??= asked.Exception?.InnerException?.InnerException as StorageException;
+        if (asked.Exception?.InnerException?.InnerException is StorageException damage and not StorageFullException)
+            member.Damage ??= damage;
         if (asked.Exception?.InnerException is not (null or RaftKvException or CompactedException) && trust.IsGiven)
             await asked;
         return asked.IsCompletedSuccessfully;
