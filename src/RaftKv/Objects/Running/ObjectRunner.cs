@@ -268,6 +268,12 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
             _isSending = true;
             Sender.Start();
         }
+        else if (_isSending && !Replica.Upgrades.HasJoined)
+        {
+            // The replica started while the store rejected writes, and confirms its replay only now.
+            _isSending = false;
+            Sender.Pause();
+        }
         if (_closedBy is { } reason)
             Sender.Stop(reason);
     }

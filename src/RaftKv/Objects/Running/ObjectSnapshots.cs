@@ -201,6 +201,9 @@ internal sealed class ObjectSnapshots<TState>(
                 _schedule.Request();
             return null;
         }
+        // The checkpoint was already in flight when the replica began to wait for a confirmation of its replay.
+        if (Replay.Awaited > 0)
+            return _ => call.End(GivenUp("this replica is waiting for another replica's state"));
         if (FindLoss() is { } loss)
         {
             return roster.FindBetterInformed() is null
@@ -296,10 +299,15 @@ internal sealed class ObjectSnapshots<TState>(
         if (roster.FindBetterInformed() is not null
             || ((present?.Revision ?? 0) != known && codec.Schema is { } own && stored?.FindMemberUnknownTo(own) is not null))
         {
-            string message = $"The snapshot of the object '{keys.Name}' was given up, because another build changed the object meanwhile; try again.";
-            throw new RaftKvException(message, WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+            throw GivenUp("another build changed the object meanwhile");
         }
     }
+
+    private RaftKvException GivenUp(string reason) =>
+        new($"The snapshot of the object '{keys.Name}' was given up, because {reason}; try again.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.Busy,
+        };
 
     private async Task StoreAsync(
         KeyValue checkpoint, SnapshotHeader header, StateBytes bytes, long applied, Action<SnapshotHeader?> approve, ObjectCall<TState> call)
