@@ -118,7 +118,7 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
         }
     }
 
-    /// <summary>Lists the entries with pending calls, each with the key of its last write attempt.</summary>
+    /// <summary>Lists the entries with pending calls, each with its key.</summary>
     public (long Id, ReadOnlyMemory<byte> Key)[] ListSent()
     {
         lock (_lock)
@@ -227,6 +227,8 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
     // The write is conditional on the declarations being unchanged since the commands were checked against them.
     private async ValueTask AppendAsync(Sent sent)
     {
+        // All attempts use one key. If this member's store has diverged, an attempt may fail here although the other members have applied it.
+        byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
         for (int attempt = 0; attempt < AttemptsMax; attempt++)
         {
             RosterView view = roster.Current;
@@ -234,7 +236,6 @@ internal sealed class CommandSender<TState>(ObjectHost host, ObjectKeys keys, Re
                 await new ReadThread(host.Node, default);
             if (Admit(sent, view) is not { } entry)
                 return;
-            byte[] key = keys.Entry(host.Signal.Revision, sent.Id);
             lock (_lock)
                 sent.Key = key;
             ReadOnlyMemory<byte> value = entry.Write(key, !host.KeepsOldValues);
