@@ -16,8 +16,11 @@ internal sealed class WorkloadPlan(string name, Scenario scenario, SplittableRan
     public void Enable(string settings = "") => Add(0, $"on {settings}".TrimEnd());
 
     /// <summary>Adds an action on a random member.</summary>
-    public void Add(long atMicros, string action) =>
-        steps.Add(new ScenarioStep(atMicros, $"do a{steps.Count} {1 + random.Next(scenario.Members)} app {name} {action}"));
+    public void Add(long atMicros, string action) => AddKeyValue(atMicros, $"app {name} {action}");
+
+    /// <summary>Adds an action of the key-value workload on a random member.</summary>
+    public void AddKeyValue(long atMicros, string action) =>
+        steps.Add(new ScenarioStep(atMicros, $"do a{steps.Count} {1 + random.Next(scenario.Members)} {action}"));
 
     public void Repeat(int count, string action)
     {

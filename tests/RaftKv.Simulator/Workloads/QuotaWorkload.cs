@@ -33,7 +33,11 @@ internal sealed class QuotaWorkload : FeatureWorkload
         if (plan.Scenario.DemandsProgress)
             return;
         plan.Enable();
-        plan.Repeat(1, plan.Random.Chance(0.75) ? "fill" : "overwrite");
+        (bool fills, long at) = (plan.Random.Chance(0.75), plan.DrawTime());
+        plan.Add(at, fills ? "fill" : "overwrite");
+        // The store is full only briefly, so an erasure at a random time would seldom meet that.
+        if (plan.Random.Chance(0.4))
+            plan.AddKeyValue(Math.Min(at + plan.Random.Next(Second), plan.Scenario.RunMicros - 1), "erase");
     }
 
     public override void Start(Replica replica) => replica.Services.Add(ConsumeAsync(replica));
