@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using RaftKv.Leases;
 using RaftKv.Transactions;
 using RaftKv.Watch;
@@ -6,6 +7,7 @@ using RaftKv.Watch;
 namespace RaftKv.Tests.Coordination;
 
 /// <summary>A store behind which another one does the work: shows what is asked of it, and lets a test hold calls up or have them fail.</summary>
+[SuppressMessage("Performance", "CA1852", Justification = "Several projects compile this file, and only one derives from the class.")]
 internal class Interposed(IKeyValueStore store) : IKeyValueStore, ILeases
 {
     private long _keysReturned;
