@@ -6,7 +6,7 @@ namespace RaftKv.Etcd.Tests.Deployment;
 /// <summary>The unit of samples/Deployment.</summary>
 public sealed class SystemdUnitTests
 {
-    [Fact]
+    [Fact, External]
     public async Task The_unit_passes_systemd_verification()
     {
         using TemporaryFolder folder = new();
