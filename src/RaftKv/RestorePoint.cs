@@ -29,7 +29,9 @@ public sealed class RestorePoint
     public string History => BackupName.Describe(_plan.History.Id);
 
     /// <summary>Explains why a newer backup history was skipped, or is null. That happens if its first full backup was never completed.</summary>
-    /// <remarks>After <see cref="Restore"/>, it also reports keys that will not expire, because the backup lacks their time to live.</remarks>
+    /// <remarks>
+    /// After <see cref="Restore"/>, it also reports a later erasure, and keys that will not expire because the backup lacks their time to live.
+    /// </remarks>
     public string? Warning => _contentWarning is null ? _plan.Warning : $"{_plan.Warning} {_contentWarning}".TrimStart();
 
     /// <summary>The backup file that contains the state.</summary>

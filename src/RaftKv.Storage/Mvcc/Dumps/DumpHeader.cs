@@ -26,6 +26,25 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] marks)
         return bytes;
     }
 
+    /// <summary>Reads an export only as far as its header. Returns null if the export is not a dump.</summary>
+    /// <exception cref="InvalidDataException">The header is damaged or incomplete.</exception>
+    public static DumpHeader? Find(IEnumerable<ReadOnlyMemory<byte>> export)
+    {
+        BlockReader blocks = new(Magic.Length);
+        int matched = 0;
+        foreach (ReadOnlyMemory<byte> piece in export)
+        {
+            int count = Math.Min(Magic.Length - matched, piece.Length);
+            if (!piece.Span.StartsWith(Magic.Slice(matched, count)))
+                return null;
+            matched += count;
+            ReadOnlySpan<byte> rest = piece.Span[count..];
+            if (blocks.TryRead(ref rest, out ReadOnlyMemory<byte> block))
+                return Decode(block.Span);
+        }
+        throw new InvalidDataException("it ends before its first block");
+    }
+
     /// <exception cref="InvalidDataException">The header is invalid, or describes a store of an unknown format.</exception>
     public static DumpHeader Decode(ReadOnlySpan<byte> bytes)
     {

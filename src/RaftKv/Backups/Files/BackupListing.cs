@@ -30,6 +30,10 @@ internal sealed class BackupListing
     public IEnumerable<BackupHistory> Line(BackupHistory history) =>
         Histories.Where(other => other != history && Before(history.Id).Contains(other.Id)).Reverse().Prepend(history);
 
+    /// <summary>Returns the histories that replace a history, newest first.</summary>
+    public BackupHistory[] Successors(BackupHistory history) =>
+        [.. Histories.Where(other => other != history && Before(other.Id).Contains(history.Id)).Reverse()];
+
     /// <summary>Returns the last revision that has the same meaning in a history and in all its successors.</summary>
     public long SharedRevision(BackupHistory history) =>
         _successions.Where(claim => claim.Predecessor == history.Id).Min(static claim => (long?)claim.SharedRevision) ?? long.MaxValue;

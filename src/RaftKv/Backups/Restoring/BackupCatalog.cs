@@ -33,7 +33,7 @@ internal sealed class BackupCatalog(BackupReader place)
             RestorePlan[] plans = [.. Candidates(history, options, now).Select(last =>
                 new RestorePlan(history, last, options.Revision == 0 ? last.Revision : options.Revision, newest)
                 {
-                    Earlier = line[(at + 1)..], Warning = warning,
+                    Earlier = line[(at + 1)..], Later = _listing.Successors(history), Warning = warning,
                 })];
             // Skip an unfinished history. The cluster never reported its writes as saved, so the previous history has the last good backup.
             if (plans.Length > 0 && history.IsUnfinished && history != line[^1] && options is { Revision: 0, History: null or "" })
@@ -62,7 +62,7 @@ internal sealed class BackupCatalog(BackupReader place)
     /// <exception cref="RaftKvException">The target lacks files that the plan needs.</exception>
     public RestorePlan Resume(BackupName last, long revision, long newest) =>
         _listing.Of(last.History) is var found && found.Has(last) && new RestorePlan(found, last, revision, newest) is var plan && plan.Fulls.Any()
-            ? plan with { Earlier = [.. _listing.Line(found).Skip(1)] }
+            ? plan with { Earlier = [.. _listing.Line(found).Skip(1)], Later = _listing.Successors(found) }
             : throw Refusal($"The cluster has begun to restore {last}, but {place} lacks that file or one before it.");
 
     // Returns the best candidate first. Several files may end at one revision, because leases and records change without a new revision. The last of

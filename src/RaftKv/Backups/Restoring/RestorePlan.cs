@@ -10,6 +10,9 @@ internal sealed record RestorePlan(BackupHistory History, BackupName Last, long 
     /// <summary>The histories that <see cref="History"/> replaces, newest first.</summary>
     public IReadOnlyList<BackupHistory> Earlier { get; init; } = [];
 
+    /// <summary>The histories that replace <see cref="History"/>, newest first.</summary>
+    public IReadOnlyList<BackupHistory> Later { get; init; } = [];
+
     /// <summary>Explains why a newer history was skipped, or is null.</summary>
     public string? Warning { get; init; }
 

@@ -12,7 +12,7 @@ namespace RaftKv.Backups;
 /// <param name="progress">Receives the number of files processed and the total number. May be null.</param>
 internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOptions options, Action<long, long>? progress)
 {
-    /// <inheritdoc cref="ChangeReplay.Warning"/>
+    /// <summary>Describes facts that the files lack and an erasure that the restore undoes, or is null.</summary>
     public string? Warning { get; private set; }
 
     /// <summary>Builds the store and returns it open. Replaces any store in the directory.</summary>
@@ -32,7 +32,7 @@ internal sealed class StateBuilder(BackupReader place, RestorePlan plan, MvccOpt
                 Apply(replay, file, Reported(content, size => $"has applied {done} of {changes.Count} change files, and has read {size} of {file}"));
             }
             replay.Complete(new BackupState { History = plan.History.Id, KeyId = place.LastKeyId });
-            Warning = replay.Warning;
+            Warning = LaterErasure.Describe(place, plan) is { } erasure ? $"{replay.Warning} {erasure}".TrimStart() : replay.Warning;
             if (Warning is not null)
                 place.Reporter?.Warn(Warning);
             progress?.Invoke(changes.Count + 1, changes.Count + 1);
