@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Globalization;
 using Cronos;
 
 namespace RaftKv.Hosting.Jobs;
@@ -10,8 +11,14 @@ internal sealed class JobSchedule
     private static readonly TimeSpan IntervalMax = TimeSpan.FromDays(3653);
 
     private readonly Func<DateTimeOffset, DateTimeOffset?> _next;
+    private readonly TimeZoneInfo _zone;
 
-    private JobSchedule(ScheduleDefinition definition, Func<DateTimeOffset, DateTimeOffset?> next) => (Definition, _next) = (definition, next);
+    private JobSchedule(ScheduleDefinition definition)
+    {
+        Definition = definition;
+        _zone = definition.Interval is null ? FindZone(definition.TimeZone ?? "") : TimeZoneInfo.Utc;
+        _next = definition.Interval is { } interval ? Every(interval) : Parse(definition.Cron ?? "", _zone);
+    }
 
     public ScheduleDefinition Definition { get; }
 
@@ -20,9 +27,7 @@ internal sealed class JobSchedule
     {
         try
         {
-            Func<DateTimeOffset, DateTimeOffset?> next =
-                definition.Interval is { } interval ? Every(interval) : Parse(definition.Cron ?? "", definition.TimeZone ?? "");
-            (schedule, error) = (new JobSchedule(definition, next), null);
+            (schedule, error) = (new JobSchedule(definition), null);
             return true;
         }
         catch (FormatException invalid)
@@ -34,6 +39,18 @@ internal sealed class JobSchedule
 
     /// <summary>The first due time after a time, or null if there is none.</summary>
     public DateTimeOffset? Next(DateTimeOffset after) => _next(after);
+
+    /// <summary>Gives a time the offset of the schedule's time zone.</summary>
+    public DateTimeOffset InZone(DateTimeOffset time) => TimeZoneInfo.ConvertTime(time, _zone);
+
+    /// <summary>Lists the next three due times, for the log.</summary>
+    public string DescribeNext(DateTimeOffset after)
+    {
+        List<string> times = [];
+        for (DateTimeOffset? due = Next(after); due is { } time && times.Count < 3; due = Next(time))
+            times.Add(time.ToString("ddd yyyy-MM-dd HH:mm:ss.FFF zzz", CultureInfo.InvariantCulture));
+        return string.Join(", ", times);
+    }
 
     /// <summary>The last due time in the range (after, until], or null if there is none.</summary>
     /// <remarks>A binary search over <see cref="Next"/>, so that both agree around a change of daylight saving time.</remarks>
@@ -63,18 +80,32 @@ internal sealed class JobSchedule
         };
     }
 
-    private static Func<DateTimeOffset, DateTimeOffset?> Parse(string cron, string timeZone)
+    private static TimeZoneInfo FindZone(string id) => TimeZoneInfo.TryFindSystemTimeZoneById(id, out TimeZoneInfo? zone)
+        ? zone
+        : throw new FormatException($"The time zone '{id}' is unknown on this machine. {ExplainUnknownZone(id)}");
+
+    private static string ExplainUnknownZone(string id)
     {
-        if (!TimeZoneInfo.TryFindSystemTimeZoneById(timeZone, out TimeZoneInfo? zone))
+        bool isWindows = OperatingSystem.IsWindows();
+        string example = isWindows ? "W. Europe Standard Time" : "Europe/Berlin";
+        string advice = $"Use an ID such as '{example}' or 'UTC'.";
+        bool isOfWindows = id.Contains(" Time", StringComparison.OrdinalIgnoreCase) || id is ['U', 'T', 'C', '+' or '-', _, _];
+        bool isOfOtherPlatform = isWindows ? id.Contains('/', StringComparison.Ordinal) : isOfWindows;
+        if (isOfOtherPlatform && !TimeZoneInfo.TryConvertIanaIdToWindowsId("Europe/Berlin", out _))
         {
-            throw new FormatException($"The time zone '{timeZone}' is unknown on this machine. Use an ID such as 'Europe/Berlin' or 'UTC'. "
-                + "In a container, check that the image has the package tzdata.");
+            advice = $".NET needs ICU to translate {(isWindows ? "an IANA" : "a Windows")} time zone ID, and this process runs without ICU. {advice} "
+                + "Alternatively, install ICU and turn InvariantGlobalization off.";
         }
+        return TimeZoneInfo.TryFindSystemTimeZoneById(example, out _) ? advice : $"{advice} The machine has no time zone data, so install tzdata.";
+    }
+
+    private static Func<DateTimeOffset, DateTimeOffset?> Parse(string cron, TimeZoneInfo zone)
+    {
+        CronText text = new(cron);
         CronExpression expression;
         try
         {
-            bool hasSeconds = cron.Split([' ', '\t'], StringSplitOptions.RemoveEmptyEntries).Length == 6;
-            expression = CronExpression.Parse(cron, hasSeconds ? CronFormat.IncludeSeconds : CronFormat.Standard);
+            expression = CronExpression.Parse(cron, text.HasSeconds ? CronFormat.IncludeSeconds : CronFormat.Standard);
         }
         catch (Exception invalid) when (invalid is FormatException or ArgumentException or MissingSeedException)
         {
@@ -82,8 +113,8 @@ internal sealed class JobSchedule
             throw new FormatException(
                 $"'{cron}' is not a cron expression. {reason} Use five fields, such as '0 2 * * *', or six that begin with the second.", invalid);
         }
-        if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, zone) is null)
+        if (expression.GetNextOccurrence(DateTimeOffset.UnixEpoch, TimeZoneInfo.Utc) is null)
             throw new FormatException($"The cron expression '{cron}' is never due. Check its day and month.");
-        return after => expression.GetNextOccurrence(after, zone);
+        return new ZonedCron(expression, zone, text.IsPeriodic).Next;
     }
 }
