@@ -2,6 +2,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client.Settings;
+using RaftKv.Coordination;
 
 namespace RaftKv.Client;
 
@@ -31,7 +32,7 @@ public static class ClientExtensions
             configure?.Invoke(options);
             if (options is { User: null, Password: "" })
                 options.Password = null;
-            return new RaftKvClient(options);
+            return new StoreOwner(provider, Key: null).Own(new RaftKvClient(options));
         });
         return services.AddSingleton<IKeyValueStore>(provider => provider.GetRequiredService<RaftKvClient>());
     }

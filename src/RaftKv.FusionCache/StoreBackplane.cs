@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
+using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
@@ -91,6 +92,7 @@ internal sealed partial class StoreBackplane(
 
     private async Task RunAsync()
     {
+        BackgroundTrace.Suppress();
         BackplaneSubscriptionOptions subscription = await _subscription.Task.ConfigureAwait(false);
         byte[] key = await KeyAsync().ConfigureAwait(false);
         string? logged = null;

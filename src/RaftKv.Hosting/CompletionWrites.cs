@@ -28,8 +28,15 @@ internal sealed class CompletionWrites
     public Transaction End()
     {
         lock (_transactions)
-        {
             _hasEnded = true;
+        return Combine();
+    }
+
+    /// <summary>Returns the transactions that were collected so far as one.</summary>
+    public Transaction Combine()
+    {
+        lock (_transactions)
+        {
             return Transaction.When([.. _transactions.SelectMany(static one => one.Compares)])
                 .Then([.. _transactions.SelectMany(static one => one.Success)]);
         }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Setup;
 
@@ -76,7 +77,7 @@ public static class HostingExtensions
             options.Configure<IServiceProvider>((read, provider) => Read(read, provider, key))
                 .PostConfigure<IServiceProvider>(TestSettings.Apply).ValidateOnStart();
             services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftKvOptions>, OptionsValidation>());
-            services.AddKeyedSingleton(key, (provider, _) => Prepare(provider, name));
+            services.AddKeyedSingleton(key, (provider, _) => new StoreOwner(provider, key).Own(Prepare(provider, name)));
             services.AddKeyedSingleton<IKeyValueStore>(key, (provider, _) => builder.GetStore(provider));
             services.AddSingleton<IHostedService>(provider => new StoreService(
                 builder.GetStore(provider), provider.GetRequiredService<IOptionsMonitor<RaftKvOptions>>().Get(name),
@@ -110,8 +111,6 @@ public static class HostingExtensions
         KeyValueStore store = KeyValueStore.Prepare(setup.Make(logs), opensOnDemand: true);
         if (slot is not null)
             _ = store.Completion.ContinueWith(_ => slot.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
-        if (logs is not null)
-            StoreLoggers.Add(store, logs.CreateLogger<KeyValueStore>());
         return store;
     }
 }

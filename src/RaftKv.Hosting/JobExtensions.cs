@@ -6,6 +6,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting.Health;
 using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Running;
 
 namespace RaftKv.Hosting;
 
@@ -28,11 +29,21 @@ public static class JobExtensions
     /// <exception cref="ArgumentException">The name is invalid or in use, the expression is invalid, or the time zone is unknown.</exception>
     public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
         this RaftKvBuilder builder, string name, string cron, string timeZone, MissedRuns missed = MissedRuns.RunOnce)
+        where TJob : class, IScheduledJob => builder.AddJob<TJob>(name, cron, timeZone, new JobOptions { Missed = missed });
+
+    /// <inheritdoc cref="AddJob{TJob}(RaftKvBuilder, string, string, string, MissedRuns)"/>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">The job's name, the same on all replicas.</param>
+    /// <param name="cron">Five fields, or six that begin with the second.</param>
+    /// <param name="timeZone">The expression's time zone.</param>
+    /// <param name="options">The timeout, and what to do if several due times have passed.</param>
+    public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
+        this RaftKvBuilder builder, string name, string cron, string timeZone, JobOptions? options)
         where TJob : class, IScheduledJob
     {
         ArgumentNullException.ThrowIfNull(cron);
         ArgumentNullException.ThrowIfNull(timeZone);
-        return Add<TJob>(builder, name, new ScheduleDefinition { Cron = cron, TimeZone = timeZone }, missed);
+        return Add<TJob>(builder, name, new ScheduleDefinition { Cron = cron, TimeZone = timeZone }, options);
     }
 
     /// <summary>Adds a job that is due at a fixed interval.</summary>
@@ -44,31 +55,41 @@ public static class JobExtensions
     /// <exception cref="ArgumentException">The name is invalid or in use, or the interval is out of range.</exception>
     public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
         this RaftKvBuilder builder, string name, TimeSpan interval, MissedRuns missed = MissedRuns.RunOnce)
-        where TJob : class, IScheduledJob => Add<TJob>(builder, name, new ScheduleDefinition { Interval = interval }, missed);
+        where TJob : class, IScheduledJob => builder.AddJob<TJob>(name, interval, new JobOptions { Missed = missed });
+
+    /// <inheritdoc cref="AddJob{TJob}(RaftKvBuilder, string, TimeSpan, MissedRuns)"/>
+    /// <param name="builder">The store.</param>
+    /// <param name="name">The job's name, the same on all replicas.</param>
+    /// <param name="interval">100 ms to ten years.</param>
+    /// <param name="options">The timeout, and what to do if several due times have passed.</param>
+    public static RaftKvBuilder AddJob<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
+        this RaftKvBuilder builder, string name, TimeSpan interval, JobOptions? options)
+        where TJob : class, IScheduledJob => Add<TJob>(builder, name, new ScheduleDefinition { Interval = interval }, options);
 
     private static RaftKvBuilder Add<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] TJob>(
-        RaftKvBuilder builder, string name, ScheduleDefinition definition, MissedRuns missed)
+        RaftKvBuilder builder, string name, ScheduleDefinition definition, JobOptions? options)
         where TJob : class, IScheduledJob
     {
         ArgumentNullException.ThrowIfNull(builder);
-        JobDefinition job = Define(name, definition, missed);
+        JobDefinition job = Define(name, definition, options?.Missed ?? MissedRuns.RunOnce, options?.Timeout);
         string check = builder.Key is null ? $"raftkv-job-{name}" : $"raftkv-{builder.Key}-job-{name}";
         IServiceCollection services = builder.Services;
         if (services.Any(service => service.ServiceType == typeof(JobScheduler) && service.ServiceKey as string == check))
             throw new ArgumentException($"The application already has a job named '{name}'. Give each job a unique name.", nameof(name));
         services.AddLogging().TryAddScoped<TJob>();
         services.AddKeyedSingleton(check, (provider, _) => new JobScheduler(
-            builder.GetAny(provider), job, (run, cancel) => RunInScopeAsync<TJob>(provider, run, cancel),
+            builder.GetAny(provider), job, $"{Environment.MachineName}/{Environment.ProcessId}",
+            (run, cancel) => RunInScopeAsync<TJob>(provider, run, cancel),
             provider.GetService<TimeProvider>() ?? TimeProvider.System, provider.GetRequiredService<ILogger<IScheduledJob>>()));
-        services.AddSingleton<IHostedService>(provider => new JobService(Get(provider)));
-        services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(
-            new HealthCheckRegistration(check, provider => new JobCheck(Get(provider)), HealthStatus.Degraded, ["jobs"])));
+        services.AddSingleton<IHostedService>(provider => new JobService(Get(provider), WorkGate.Of(provider, builder.Key)));
+        services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
+            check, provider => new JobCheck(Get(provider), WorkGate.Of(provider, builder.Key).IsSuspended), HealthStatus.Degraded, ["jobs"])));
         return builder;
 
         JobScheduler Get(IServiceProvider provider) => provider.GetRequiredKeyedService<JobScheduler>(check);
     }
 
-    private static JobDefinition Define(string name, ScheduleDefinition definition, MissedRuns missed)
+    private static JobDefinition Define(string name, ScheduleDefinition definition, MissedRuns missed, TimeSpan? timeout)
     {
         ArgumentNullException.ThrowIfNull(name);
         if (name.Length is 0 or > NameLengthMax || !name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.'))
@@ -78,8 +99,10 @@ public static class JobExtensions
         }
         if (!Enum.IsDefined(missed))
             throw new ArgumentOutOfRangeException(nameof(missed), missed, $"The job '{name}' needs MissedRuns.RunOnce or MissedRuns.RunAll.");
+        if (timeout < TimeSpan.FromMilliseconds(1) || timeout > TimeSpan.FromDays(30))
+            throw new ArgumentException($"The job '{name}' has the timeout {timeout:c}. Use 1 ms to 30 days, or null for no limit.");
         return JobSchedule.TryCreate(definition, out JobSchedule? schedule, out string? error)
-            ? new JobDefinition(name, schedule, missed)
+            ? new JobDefinition(name, schedule, missed, timeout)
             : throw new ArgumentException($"The job '{name}' has an invalid schedule. {error}");
     }
 

@@ -7,15 +7,22 @@ public sealed class JobRun
 {
     private readonly CompletionWrites _writes = new();
 
-    internal JobRun(DateTimeOffset dueTime, long fencingToken) => (DueTime, FencingToken) = (dueTime, fencingToken);
+    /// <summary>Creates a run, for a unit test of a job. Nothing is committed; inspect <see cref="CompletionTransaction"/> instead.</summary>
+    /// <param name="dueTime">The scheduled time.</param>
+    /// <param name="fencingToken">The fencing token.</param>
+    public JobRun(DateTimeOffset dueTime, long fencingToken = 1) => (DueTime, FencingToken) = (dueTime, fencingToken);
 
     /// <summary>The scheduled time, with the offset of the job's time zone. Retries have the same value, so it can be an idempotency key.</summary>
+    /// <remarks>For an extra run that an operator has requested, it is the time of the request.</remarks>
     public DateTimeOffset DueTime { get; }
 
     /// <summary>
     /// A number that increases with each attempt. Another system can keep out former attempts by rejecting tokens lower than the highest it has seen.
     /// </summary>
     public long FencingToken { get; }
+
+    /// <summary>The conditions and writes that were passed to <see cref="CommitOnCompletion"/> so far, as one transaction.</summary>
+    public Transaction CompletionTransaction => _writes.Combine();
 
     /// <summary>
     /// Adds a transaction that is committed atomically with the completion, after the job has returned. Its writes happen exactly once for the due

@@ -1,6 +1,8 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Hosting;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
 using RaftKv.Objects;
 
 namespace RaftKv.Hosting;
@@ -57,6 +59,10 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
     /// <inheritdoc/>
     protected sealed override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        BackgroundTrace.Suppress();
+        WorkGate gate = WorkGate.Of(Store);
+        if (!gate.Admits($"The leader service {GetType().Name}"))
+            return;
         byte[] instance = System.Text.Encoding.UTF8.GetBytes($"{Environment.MachineName}/{Environment.ProcessId}");
         VersionedElection election = new(Store, ElectionName, instance, new HoldOptions { TimeToLive = TimeToLive });
         while (!stoppingToken.IsCancellationRequested)
@@ -64,19 +70,24 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
             try
             {
                 await foreach (Leadership turn in election.LeadAsync(stoppingToken).ConfigureAwait(false))
+                {
+                    // Pass the leadership on. One that began before the shutdown continues, because draining requests may depend on it.
+                    if (gate.Stopping.IsCancellationRequested)
+                        return;
                     await TakeTurnAsync(turn).ConfigureAwait(false);
+                }
             }
             catch (Exception failed) when (ObjectFaults.Find(failed) is { } persists)
             {
                 // Do not stop the host, because the cluster would lose this member's vote. A replica whose object is running takes over the work.
-                HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
+                HostingLog.TurnEnded(gate.Logger, GetType().Name, failed.Message);
                 do
                     await Task.Delay(TurnMin, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 while (persists() && !stoppingToken.IsCancellationRequested);
             }
             catch (Exception failed) when (TransientFailures.IsPassing(Store, failed))
             {
-                HostingLog.TurnEnded(StoreLoggers.Of(Store), GetType().Name, failed.Message);
+                HostingLog.TurnEnded(gate.Logger, GetType().Name, failed.Message);
                 await Task.Delay(TurnMin, TimeProvider.System, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -84,6 +95,8 @@ public abstract class LeaderBackgroundService(IKeyValueStore store) : Background
 
     private async Task TakeTurnAsync(Leadership turn)
     {
+        // The application's code may start traces.
+        Activity.Current = null;
         try
         {
             await LeadAsync(turn, turn.Lost).ConfigureAwait(false);

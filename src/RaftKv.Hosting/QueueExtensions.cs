@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting.Queues;
+using RaftKv.Hosting.Running;
 
 namespace RaftKv.Hosting;
 
@@ -33,7 +34,7 @@ public static class QueueExtensions
         if (!TryRegister(builder, new Registration(builder.Key, name, IsHandler: true)))
             throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
         builder.Services.TryAddScoped<THandler>();
-        builder.Services.AddSingleton<IHostedService>(provider => new QueueService(new QueueWorker<T>(
+        builder.Services.AddSingleton<IHostedService>(provider => new QueueService(name, WorkGate.Of(provider, builder.Key), new QueueWorker<T>(
             builder.GetAny(provider), name, type, chosen, (delivery, cancel) => HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
             provider.GetRequiredService<ILogger<QueueService>>()).RunAsync));
         return builder.AddQueueMetrics(name);

@@ -5,6 +5,7 @@ using RaftKv.Client.Calls;
 using RaftKv.Client.Connections;
 using RaftKv.Client.Telemetry;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Client.Watching;
 
@@ -77,6 +78,7 @@ internal sealed class WatchGroup(
 
     private async Task RunAsync()
     {
+        BackgroundTrace.Suppress();
         using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(closing, _end.Token);
         CancellationToken stopping = either.Token;
         for (int failures = 0; !stopping.IsCancellationRequested;)

@@ -2,6 +2,7 @@ using System.Threading.Channels;
 using Grpc.Core;
 using RaftKv.Client.Connections;
 using RaftKv.Etcd.Wire;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 
 namespace RaftKv.Client.Writing;
@@ -59,6 +60,7 @@ internal sealed class WriteStream
 
     private async Task RunAsync(Connection at, CancellationToken stopping)
     {
+        BackgroundTrace.Suppress();
         Status ended = new(StatusCode.Unavailable, "The server has ended the call.");
         Task sending = Task.CompletedTask;
         try

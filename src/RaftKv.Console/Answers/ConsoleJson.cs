@@ -12,7 +12,7 @@ namespace RaftKv.WebConsole.Answers;
 [JsonSerializable(typeof(ChangesAnswer))]
 [JsonSerializable(typeof(LeasesAnswer))]
 [JsonSerializable(typeof(ObjectsAnswer))]
-[JsonSerializable(typeof(JobsAnswer))]
+[JsonSerializable(typeof(Hosting.Jobs.JobList))]
 [JsonSerializable(typeof(QueuesAnswer))]
 [JsonSerializable(typeof(DeadLetterParameters))]
 [JsonSerializable(typeof(ErrorAnswer))]

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using RaftKv.Etcd.Users;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 
 namespace RaftKv.Etcd.Members;
@@ -35,6 +36,7 @@ internal sealed class MemberPublication(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        BackgroundTrace.Suppress();
         try
         {
             // Until it has caught up, a new member does not know whether authentication is enabled.

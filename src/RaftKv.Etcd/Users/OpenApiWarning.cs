@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Etcd.Users;
 
@@ -17,6 +18,7 @@ internal sealed class OpenApiWarning(
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        BackgroundTrace.Suppress();
         TaskCompletionSource started = new(TaskCreationOptions.RunContinuationsAsynchronously);
         using (lifetime.ApplicationStarted.Register(started.SetResult))
             await started.Task.WaitAsync(stoppingToken).ConfigureAwait(false);

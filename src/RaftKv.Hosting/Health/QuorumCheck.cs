@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Hosting.Health;
 
@@ -10,6 +11,7 @@ internal sealed class QuorumCheck(KeyValueStore store) : IHealthCheck
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
+        BackgroundTrace.Suppress();
         if (store.Status.Conflict is { } conflict)
             return new HealthCheckResult(context.Registration.FailureStatus, conflict);
         try

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using RaftKv.Hosting.Settings;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Hosting.Health;
 
@@ -8,6 +9,7 @@ internal sealed class ReadyCheck(KeyValueStore store, IEnumerable<SettingsProgre
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
     {
+        BackgroundTrace.Suppress();
         KeyValueStoreStatus status = store.Status;
         string? obstacle = status.NotReadyReason ?? await FindObstacleAsync(cancellationToken).ConfigureAwait(false);
         string? warning = status.WriteRefusal

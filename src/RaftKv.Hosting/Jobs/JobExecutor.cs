@@ -19,49 +19,61 @@ internal sealed class JobExecutor(
     private static readonly TimeSpan CommitRetryInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
+    private readonly JobSupervisor _supervisor = new(store, job, work, clock, logger);
+
     /// <summary>After a failed attempt, completes when the next one may start.</summary>
     public Task? Backoff { get; private set; }
 
     /// <summary>Clears a backoff that has passed or is no longer needed. Returns whether a retry is due.</summary>
     public bool EndBackoff(JobState? state)
     {
-        if (state?.Pending is null)
+        if (state?.Unfinished is null)
             Backoff = null;
-        if (Backoff is not { IsCompleted: true })
+        bool isRetryRequested = state is { NextRetry: null, Attempt: null };
+        if (Backoff is null || !(Backoff.IsCompleted || isRetryRequested))
             return false;
         Backoff = null;
         return true;
     }
 
-    /// <param name="started">The stored state, with the due time as pending.</param>
+    /// <param name="started">The stored state, with an unfinished due time.</param>
     /// <param name="revision">The revision at which that state was stored.</param>
     /// <param name="registration">This replica's registration.</param>
-    public async Task RunAsync(JobState started, long revision, WaitEntry registration)
+    /// <param name="observe">Receives the job's keys when they change during the attempt.</param>
+    /// <param name="stopping">Canceled when the application stops.</param>
+    /// <returns>False if the attempt was interrupted, so that another replica should make the next one.</returns>
+    public async Task<bool> RunAsync(JobState started, long revision, WaitEntry registration, Action<JobSnapshot> observe, CancellationToken stopping)
     {
-        JobRun run = new(started.Pending!.Value, revision);
-        CancellationToken lost = registration.Lease.Lost;
+        JobRun run = new(started.Unfinished!.Value, revision);
+        JobAttempt attempt = new(job.Name, run);
         try
         {
-            await work(run, lost).ConfigureAwait(false);
+            await _supervisor.RunAsync(attempt, registration.Lease, observe, stopping).ConfigureAwait(false);
             Transaction writes = run.End();
+            if (started.Triggered is not null)
+                writes = writes.Then(Operation.Delete(job.Keys.Trigger));
             JobState completed = started.Complete(job.ScheduleOf(started), run.DueTime, clock.GetUtcNow());
             if (await CommitAsync(completed, revision, writes, registration).ConfigureAwait(false))
                 JobLog.Completed(logger, job.Name, run.DueTime);
             else if (await IsCurrentAsync(revision, registration).ConfigureAwait(false))
                 throw new InvalidOperationException("A condition of the transaction passed to CommitOnCompletion is false, so nothing was written.");
         }
-        catch (OperationCanceledException) when (lost.IsCancellationRequested)
+        catch (OperationCanceledException canceled) when (attempt.IsCanceled || registration.Lease.Lost.IsCancellationRequested)
         {
+            attempt.RecordFailure(canceled);
             JobLog.Interrupted(logger, job.Name, run.DueTime);
+            return false;
         }
         catch (Exception failure)
         {
+            attempt.RecordFailure(failure);
             await CommitAsync(Fail(started, run.DueTime, failure), revision, Transaction.Always(), registration).ConfigureAwait(false);
         }
         finally
         {
-            run.End();
+            attempt.End();
         }
+        return true;
     }
 
     private JobState Fail(JobState started, DateTimeOffset due, Exception failure)
@@ -71,22 +83,22 @@ internal sealed class JobExecutor(
         Backoff = Task.Delay(backoff, clock, CancellationToken.None);
         JobLog.Failed(logger, job.Name, due, backoff, failure);
         string error = $"{failure.GetType().Name}: {failure.Message}";
-        return started with
+        return started.WithRetry(now + backoff) with
         {
             Failures = started.Failures + 1,
-            RetryAt = now + backoff,
+            Attempt = null,
             LastFailure = new JobState.RunResult(due, now, string.Concat(error.EnumerateRunes().Take(ErrorLengthMax))),
         };
     }
 
     private async Task<bool> IsCurrentAsync(long revision, WaitEntry registration) =>
-        (await store.GetAsync(job.StateKey, cancellationToken: registration.Lease.Ended).ConfigureAwait(false))?.ModRevision == revision;
+        (await store.GetAsync(job.Keys.State, cancellationToken: registration.Lease.Ended).ConfigureAwait(false))?.ModRevision == revision;
 
     // Tries at least once even during shutdown or after the registration is lost, because a commit avoids repeating finished work.
     private async Task<bool> CommitAsync(JobState outcome, long revision, Transaction writes, WaitEntry registration)
     {
-        Transaction commit = Transaction.When([Compare.ModRevision(job.StateKey).Equal(revision), .. writes.Compares])
-            .Then([Operation.Put(job.StateKey, outcome.Write(), null), .. writes.Success]);
+        Transaction commit = Transaction.When([Compare.ModRevision(job.Keys.State).Equal(revision), .. writes.Compares])
+            .Then([Operation.Put(job.Keys.State, outcome.Write(), null), .. writes.Success]);
         for (int attempt = 1; ; attempt++)
         {
             try

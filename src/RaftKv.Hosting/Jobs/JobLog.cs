@@ -23,4 +23,14 @@ internal static partial class JobLog
     [LoggerMessage(315, LogLevel.Warning,
         "The job {Job} had reached {Reached:O}, but the clocks show {Now:O}. It continues from there without repeating a run. Check the clocks")]
     public static partial void Rewound(ILogger logger, string job, DateTimeOffset reached, DateTimeOffset now);
+
+    [LoggerMessage(316, LogLevel.Information, "The job {Job} has the schedule {Schedule}. Its next due times are {DueTimes}")]
+    public static partial void Scheduled(ILogger logger, string job, ScheduleDefinition schedule, string dueTimes);
+
+    [LoggerMessage(317, LogLevel.Warning, "The job {Job} has the cron expression '{Cron}', which other schedulers read differently. {Difference}")]
+    public static partial void Ambiguous(ILogger logger, string job, string? cron, string difference);
+
+    [LoggerMessage(318, LogLevel.Warning, "The job {Job} has not returned from its run for {DueTime:O} within {Grace} of its cancellation. "
+        + "The attempt is abandoned and cannot commit, but its code may still run. Pass the cancellation token to everything that the job awaits")]
+    public static partial void Abandoned(ILogger logger, string job, DateTimeOffset dueTime, TimeSpan grace);
 }

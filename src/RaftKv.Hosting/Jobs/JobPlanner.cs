@@ -22,8 +22,9 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
     /// <param name="now">This replica's clock.</param>
     /// <param name="others">The clock readings of the other replicas.</param>
     /// <param name="age">How long ago a new job was started. Its due times count from then.</param>
-    /// <returns>The state to store, or null to wait. If it has a pending due time, storing it starts an attempt.</returns>
-    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others, TimeSpan age)
+    /// <param name="trigger">The due time of a requested extra run, or null.</param>
+    /// <returns>The state to store, or null to wait. If it has an unfinished due time, storing it starts an attempt.</returns>
+    public JobState? Decide(JobState? state, DateTimeOffset now, IEnumerable<DateTimeOffset> others, TimeSpan age, DateTimeOffset? trigger)
     {
         DateTimeOffset[] clocks = [.. others.Append(now).Order()];
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
@@ -37,6 +38,8 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
             return new JobState { Version = JobState.CurrentVersion, Schedule = job.Schedule.Definition, Cursor = passed - age, Completed = [] };
         if (state.Pending is not null)
             return state with { RetryAt = null };
+        if ((state.Triggered?.DueTime ?? trigger) is { } requested)
+            return state with { Triggered = new JobState.ExtraRun(job.ScheduleOf(state).InZone(requested)) };
         if (_aloneSince is { } since && timers.GetElapsedTime(since) < PeerTimeout)
             return null;
         if (clocks.Length == 1 && state.HasPeers)

@@ -1,8 +1,7 @@
-using System.Buffers.Text;
-using System.Globalization;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Jobs;
@@ -12,11 +11,12 @@ namespace RaftKv.Hosting.Jobs;
 /// </summary>
 /// <param name="store">The store.</param>
 /// <param name="job">The job.</param>
+/// <param name="replica">The name of this replica, for operators.</param>
 /// <param name="work">The application's code.</param>
 /// <param name="clock">The application's clock, for due times and backoff.</param>
 /// <param name="logger">The log.</param>
 internal sealed class JobScheduler(
-    IKeyValueStore store, JobDefinition job, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
+    IKeyValueStore store, JobDefinition job, string replica, Func<JobRun, CancellationToken, Task> work, TimeProvider clock, ILogger logger)
 {
     // The wall clock can jump while a timer runs, so it is read this often.
     private static readonly TimeSpan ClockPollInterval = TimeSpan.FromSeconds(1);
@@ -24,7 +24,8 @@ internal sealed class JobScheduler(
 
     private readonly TimeProvider _timers = StoreEnvironment.TimeOf(store);
     private readonly JobExecutor _executor = new(store, job, work, clock, logger);
-    private volatile JobState? _state;
+    private readonly Lock _lock = new();
+    private volatile JobSnapshot? _snapshot;
     private volatile string? _problem;
 
     // When the host created this scheduler. Set to null once the job has a stored state, so that a job whose state is deleted restarts from the time
@@ -35,38 +36,59 @@ internal sealed class JobScheduler(
 
     public TimeProvider Clock => clock;
 
-    /// <summary>The last state that this replica read, or null if it has read none.</summary>
-    public JobState? State => _state;
+    /// <summary>The job's keys as this replica last saw them, or null if it has not read them.</summary>
+    public JobSnapshot? Snapshot => _snapshot;
+
+    public JobState? State => _snapshot?.State;
 
     /// <summary>Why this replica cannot take part in the job; null if it can.</summary>
     public string? Problem => _problem;
 
     /// <summary>Participates in the job until it is stopped. All failures are retried.</summary>
-    public async Task RunAsync(CancellationToken stopping)
+    /// <param name="draining">After this token is canceled, no attempt starts, and the replica leaves as soon as it is idle.</param>
+    /// <param name="stopping">Also cancels the attempt in progress.</param>
+    public async Task RunAsync(CancellationToken draining, CancellationToken stopping)
     {
-        while (!stopping.IsCancellationRequested)
+        BackgroundTrace.Suppress();
+        LogSchedule();
+        using CancellationTokenSource leaving = CancellationTokenSource.CreateLinkedTokenSource(draining, stopping);
+        while (!draining.IsCancellationRequested && !stopping.IsCancellationRequested)
         {
             try
             {
-                await RegisterAndServeAsync(stopping).ConfigureAwait(false);
+                WaitEntry entry = await store.Services.EnterAsync(job.Keys.Replicas, Encode(clock.GetUtcNow()), leaving.Token).ConfigureAwait(false);
+                await ServeAsync(entry, draining, stopping).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+            catch (OperationCanceledException) when (draining.IsCancellationRequested || stopping.IsCancellationRequested)
             {
                 return;
             }
             catch (Exception failure)
             {
                 Report(failure);
-                await Task.Delay(RetryInterval, _timers, CancellationToken.None).WaitAsync(stopping)
+                await Task.Delay(RetryInterval, _timers, CancellationToken.None).WaitAsync(leaving.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
 
-    private static byte[] Encode(DateTimeOffset reading) => KeyRange.Bytes(reading.ToString("O", CultureInfo.InvariantCulture));
+    private byte[] Encode(DateTimeOffset reading) => KeyRange.Bytes($"{JobKeys.Format(reading)} {replica}");
 
-    private static DateTimeOffset? ReadingOf(KeyValue replica) =>
-        Utf8Parser.TryParse(replica.Value.Span, out DateTimeOffset reading, out _, 'O') ? reading : null;
+    private void LogSchedule()
+    {
+        ScheduleDefinition definition = job.Schedule.Definition;
+        string dueTimes = job.Schedule.DescribeNext(clock.GetUtcNow());
+        JobLog.Scheduled(logger, job.Name, definition, dueTimes);
+        foreach (string difference in new CronText(definition.Cron ?? "").FindAmbiguities())
+            JobLog.Ambiguous(logger, job.Name, definition.Cron, difference);
+    }
+
+    // A read that an attempt began may return after the scheduler's next read.
+    private void Observe(JobSnapshot found)
+    {
+        lock (_lock)
+            _snapshot = found.Revision < _snapshot?.Revision ? _snapshot : found;
+    }
 
     private void Report(Exception failure)
     {
@@ -78,9 +100,8 @@ internal sealed class JobScheduler(
         _problem = failure.Message;
     }
 
-    private async Task RegisterAndServeAsync(CancellationToken stopping)
+    private async Task ServeAsync(WaitEntry registration, CancellationToken draining, CancellationToken stopping)
     {
-        WaitEntry registration = await store.Services.EnterAsync(job.Replicas, Encode(clock.GetUtcNow()), stopping).ConfigureAwait(false);
         try
         {
             registration.Monitor();
@@ -88,8 +109,8 @@ internal sealed class JobScheduler(
             using CancellationTokenRegistration stop = stopping.UnsafeRegister(static lease => ((HeldLease)lease!).Tell(), registration.Lease);
             JobPlanner planner = new(job, _timers);
             bool stays = true;
-            while (stays && registration.IsHeld)
-                stays = await StepAsync(registration, planner).ConfigureAwait(false);
+            while (stays && registration.IsHeld && !draining.IsCancellationRequested)
+                stays = await StepAsync(registration, planner, draining, stopping).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (registration.Lease.Ended.IsCancellationRequested)
         {
@@ -102,15 +123,17 @@ internal sealed class JobScheduler(
     }
 
     // Reads the job's keys, and then acts once or waits. Returns false to register again, behind the other replicas.
-    private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner)
+    private async Task<bool> StepAsync(WaitEntry registration, JobPlanner planner, CancellationToken draining, CancellationToken stopping)
     {
         CancellationToken ended = registration.Lease.Ended;
-        RangeResult found = await store.RangeAsync(job.Keys, cancellationToken: ended).ConfigureAwait(false);
-        KeyValue? stored = found.Items.FirstOrDefault(pair => pair.KeyText == job.StateKey);
-        _start = stored is null ? _start : null;
-        JobState? state = _state = stored is null ? null : JobState.Read(stored);
-        KeyValue[] replicas = [.. found.Items.Where(ContenderKey.Is).OrderBy(static replica => replica.CreateRevision)];
-        if (Array.Find(replicas, replica => replica.CreateRevision == registration.Revision) is not { } own)
+        JobSnapshot found = await JobSnapshot.ReadAsync(store, job.Keys, ended).ConfigureAwait(false);
+        _start = found.StateRevision == 0 ? _start : null;
+        if (found.Problem is { } unreadable)
+            throw new InvalidDataException(unreadable);
+        lock (_lock)
+            _snapshot = found;
+        (JobState? state, KeyValue[] replicas) = (found.State, found.Replicas);
+        if (Array.Find(replicas, one => one.CreateRevision == registration.Revision) is not { } own)
             return false;
         if (_executor.EndBackoff(state) && replicas.Length > 1)
             return false;
@@ -118,7 +141,7 @@ internal sealed class JobScheduler(
         DateTimeOffset now = clock.GetUtcNow();
         if (own != replicas[0])
         {
-            if (state is not null && (ReadingOf(own) is not { } published || Vote(state, published) != Vote(state, now)))
+            if (state is not null && (JobKeys.TimeOf(own) is not { } published || Vote(state, published) != Vote(state, now)))
             {
                 Operation publish = Operation.Put(own.Key, Encode(now), new PutOptions { Lease = own.Lease });
                 await store.TransactAsync(Transaction.When(registration.Guard).Then(publish), ended).ConfigureAwait(false);
@@ -126,13 +149,17 @@ internal sealed class JobScheduler(
             }
         }
         else if (_executor.Backoff is null
-            && planner.Decide(state, now, replicas[1..].Select(ReadingOf).OfType<DateTimeOffset>(), AgeAt(now)) is { } next)
+            && planner.Decide(state, now, replicas[1..].Select(JobKeys.TimeOf).OfType<DateTimeOffset>(), AgeAt(now), found.Trigger) is { } next
+            && !(found.IsPaused && next.Unfinished is not null))
         {
-            await ApplyAsync(registration, stored?.ModRevision ?? 0, state, next).ConfigureAwait(false);
-            return true;
+            next = next with { Attempt = next.Unfinished is null ? null : new JobState.RunStart(registration.Revision, now, job.Timeout) };
+            if (await TryStoreAsync(registration, found, next).ConfigureAwait(false) is not { } revision || next.Unfinished is null)
+                return true;
+            return registration.IsHeld && !draining.IsCancellationRequested
+                && await _executor.RunAsync(next, revision, registration, Observe, stopping).ConfigureAwait(false);
         }
         _problem = null;
-        await WaitAsync(state, now, found.Revision, planner, ended).ConfigureAwait(false);
+        await WaitAsync(found, now, planner, ended, draining).ConfigureAwait(false);
         return true;
     }
 
@@ -141,18 +168,20 @@ internal sealed class JobScheduler(
         ? TimeSpan.FromTicks(Math.Max(0, Math.Min((now - time).Ticks, clock.GetElapsedTime(timestamp).Ticks)))
         : TimeSpan.Zero;
 
-    private async Task ApplyAsync(WaitEntry registration, long revision, JobState? state, JobState next)
+    // Returns the revision of the write, or null if the job has changed since it was read.
+    private async Task<long?> TryStoreAsync(WaitEntry registration, JobSnapshot found, JobState next)
     {
-        Transaction change = Transaction.When(registration.Guard, Compare.ModRevision(job.StateKey).Equal(revision))
-            .Then(Operation.Put(job.StateKey, next.Write(), null));
+        Compare isNotPausedSince = Compare.ModRevision(job.Keys.Paused).Less(found.Revision + 1);
+        Transaction change = Transaction.When(registration.Guard, Compare.ModRevision(job.Keys.State).Equal(found.StateRevision), isNotPausedSince)
+            .Then(Operation.Put(job.Keys.State, next.Write(), null));
         TransactionResult result = await store.TransactAsync(change, registration.Lease.Ended).ConfigureAwait(false);
         if (!result.Succeeded)
-            return;
-        (_state, _problem) = (next, null);
-        if (next.Cursor < state?.Cursor)
-            JobLog.Rewound(logger, job.Name, state.Cursor, next.Cursor);
-        if (next.Pending is not null && registration.IsHeld)
-            await _executor.RunAsync(next, result.Revision, registration).ConfigureAwait(false);
+            return null;
+        Observe(found with { State = next, StateRevision = result.Revision, Revision = result.Revision });
+        _problem = null;
+        if (next.Cursor < found.State?.Cursor)
+            JobLog.Rewound(logger, job.Name, found.State.Cursor, next.Cursor);
+        return result.Revision;
     }
 
     // Reduces a clock reading to the two facts that the planner uses: which due time has passed, and whether the clock is far behind the cursor.
@@ -160,10 +189,11 @@ internal sealed class JobScheduler(
         state is null ? default : (state.FindDue(job.ScheduleOf(state), reading, MissedRuns.RunOnce), state.IsAheadOf(reading));
 
     // Returns when the job's keys or the result of Vote have changed, or a timeout has passed.
-    private async Task WaitAsync(JobState? state, DateTimeOffset since, long revision, JobPlanner planner, CancellationToken ended)
+    private async Task WaitAsync(JobSnapshot found, DateTimeOffset since, JobPlanner planner, CancellationToken ended, CancellationToken draining)
     {
-        using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(ended);
-        Task changed = ChangeWait.NextAsync(store, job.Keys, revision, onlyDeletes: false, done.Token).AsTask();
+        JobState? state = found.State;
+        using CancellationTokenSource done = CancellationTokenSource.CreateLinkedTokenSource(ended, draining);
+        Task changed = ChangeWait.NextAsync(store, job.Keys.All, found.Revision, onlyDeletes: false, done.Token).AsTask();
         Task woken = Task.WhenAny(
             changed, _executor.Backoff ?? changed, planner.WaitsForPeers ? Task.Delay(RetryInterval, _timers, CancellationToken.None) : changed);
         try

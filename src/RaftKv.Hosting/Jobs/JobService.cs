@@ -4,7 +4,7 @@ using RaftKv.Hosting.Running;
 namespace RaftKv.Hosting.Jobs;
 
 /// <summary>Runs a job's scheduler while the application runs.</summary>
-internal sealed class JobService(JobScheduler scheduler) : BackgroundService
+internal sealed class JobService(JobScheduler scheduler, WorkGate gate) : BackgroundService
 {
     public override async Task StopAsync(CancellationToken cancellationToken)
     {
@@ -12,5 +12,6 @@ internal sealed class JobService(JobScheduler scheduler) : BackgroundService
         await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
     }
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => scheduler.RunAsync(stoppingToken);
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        gate.Admits($"The job {scheduler.Job.Name}") ? scheduler.RunAsync(gate.Stopping, stoppingToken) : Task.CompletedTask;
 }

@@ -29,10 +29,23 @@ internal sealed record JobState
     /// <summary>The due time that was started and is not completed.</summary>
     public DateTimeOffset? Pending { get; init; }
 
-    /// <summary>How many attempts for <see cref="Pending"/> have failed.</summary>
+    /// <summary>The extra run that was started and is not completed. Such a run leaves the cursor alone.</summary>
+    public ExtraRun? Triggered { get; init; }
+
+    [JsonIgnore]
+    public DateTimeOffset? Unfinished => Pending ?? Triggered?.DueTime;
+
+    /// <summary>When the unfinished run is retried. An operator clears it to end the backoff.</summary>
+    [JsonIgnore]
+    public DateTimeOffset? NextRetry => RetryAt ?? Triggered?.RetryAt;
+
+    /// <summary>The last attempt, unless it has completed, failed or been canceled by an operator.</summary>
+    public RunStart? Attempt { get; init; }
+
+    /// <summary>How many attempts for <see cref="Unfinished"/> have failed.</summary>
     public int Failures { get; init; }
 
-    /// <summary>When the next attempt starts, for display. Null during an attempt.</summary>
+    /// <summary>When the next attempt for <see cref="Pending"/> starts. Null during an attempt.</summary>
     public DateTimeOffset? RetryAt { get; init; }
 
     public RunResult? LastRun { get; init; }
@@ -73,11 +86,16 @@ internal sealed record JobState
     public DateTimeOffset? FindNext(JobSchedule schedule) => Completed.Aggregate(
         schedule.Next(Pending ?? Cursor), (next, range) => next >= range.From && next <= range.To ? schedule.Next(range.To) : next);
 
+    public JobState WithRetry(DateTimeOffset? time) =>
+        Triggered is null ? this with { RetryAt = time } : this with { Triggered = Triggered with { RetryAt = time } };
+
     public JobState Complete(JobSchedule schedule, DateTimeOffset due, DateTimeOffset now) => this with
     {
-        Cursor = due,
-        Completed = Including(new TimeRange(schedule.Next(Position(due)) == due ? Position(due) : due, due)),
+        Cursor = Triggered is null ? due : Cursor,
+        Completed = Triggered is null ? Including(new TimeRange(schedule.Next(Position(due)) == due ? Position(due) : due, due)) : Completed,
         Pending = null,
+        Triggered = null,
+        Attempt = null,
         Failures = 0,
         LastRun = new RunResult(due, now),
     };
@@ -106,6 +124,12 @@ internal sealed record JobState
 
     /// <summary>A range that includes both ends.</summary>
     internal sealed record TimeRange(DateTimeOffset From, DateTimeOffset To);
+
+    /// <summary>A requested run. It has its own retry time, because release 0.3 would drop the run and never clear the state's.</summary>
+    internal sealed record ExtraRun(DateTimeOffset DueTime, DateTimeOffset? RetryAt = null);
+
+    /// <summary>The start of an attempt, by the replica whose registration has the create revision <paramref name="Registration"/>.</summary>
+    internal sealed record RunStart(long Registration, DateTimeOffset StartedAt, TimeSpan? Timeout = null);
 
     /// <summary>The end of an attempt, by the clock of the replica that ran it.</summary>
     internal sealed record RunResult(DateTimeOffset DueTime, DateTimeOffset EndedAt, string? Error = null);

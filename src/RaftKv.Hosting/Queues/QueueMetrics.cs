@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
+using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Queues;
@@ -20,6 +21,7 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        BackgroundTrace.Suppress();
         using Meter meter = new("RaftKv.Queues");
         meter.CreateObservableGauge("raftkv.queue.depth", () => Observe(static status => status.Depth), "{item}");
         meter.CreateObservableGauge("raftkv.queue.ready", () => Observe(static status => status.Ready), "{item}");

@@ -5,9 +5,11 @@ using RaftKv.Hosting.Running;
 namespace RaftKv.Hosting.Queues;
 
 /// <summary>Runs a queue's worker while the application runs, and drains it at shutdown.</summary>
+/// <param name="queue">The queue's name.</param>
+/// <param name="gate">Decides whether the worker starts.</param>
 /// <param name="run">The worker. After its first token is canceled, it takes no new items. The second token abandons the items in progress.</param>
 [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and a host may be stopped after its disposal.")]
-internal sealed class QueueService(Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
+internal sealed class QueueService(string queue, WorkGate gate, Func<CancellationToken, CancellationToken, Task> run) : BackgroundService
 {
     private readonly CancellationTokenSource _aborting = new();
 
@@ -19,5 +21,6 @@ internal sealed class QueueService(Func<CancellationToken, CancellationToken, Ta
         await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
     }
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) => run(stoppingToken, _aborting.Token);
+    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
+        gate.Admits($"The handler of the queue {queue}") ? run(stoppingToken, _aborting.Token) : Task.CompletedTask;
 }

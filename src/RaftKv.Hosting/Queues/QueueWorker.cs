@@ -1,8 +1,10 @@
+using System.Diagnostics;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Logging;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Queues;
@@ -24,6 +26,7 @@ internal sealed class QueueWorker<T>(
 
     private async Task ConsumeAsync(CancellationToken stopping, CancellationToken aborting)
     {
+        BackgroundTrace.Suppress();
         while (!stopping.IsCancellationRequested)
         {
             try
@@ -72,6 +75,7 @@ internal sealed class QueueWorker<T>(
 
     private async Task<Transaction> HandleAsync(QueueItem item)
     {
+        Activity.Current = null;
         T value = JsonSerializer.Deserialize(item.Value.Span, type) ?? throw new JsonException("The item is the JSON value null.");
         QueueDelivery<T> delivery = new(item, value);
         await handle(delivery, item.Lost).ConfigureAwait(false);

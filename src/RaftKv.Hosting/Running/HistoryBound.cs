@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Hosting.Running;
 
@@ -19,6 +20,7 @@ internal sealed class HistoryBound(KeyValueStore? store) : BackgroundService
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
+        BackgroundTrace.Suppress();
         while (store is { Completion.IsCompleted: false } && !stoppingToken.IsCancellationRequested)
         {
             try

@@ -31,4 +31,7 @@ internal static partial class HostingLog
     [LoggerMessage(87, LogLevel.Warning,
         "{Section}:InMemory is set, which is for tests: the store has one member, and all data is lost when the application stops")]
     public static partial void InMemory(ILogger logger, string section);
+
+    [LoggerMessage(340, LogLevel.Warning, "{Work} is suspended on this replica, because SuspendBackgroundWork is set")]
+    public static partial void Suspended(ILogger logger, string work);
 }

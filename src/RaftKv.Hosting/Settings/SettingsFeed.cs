@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
 using RaftKv.Watch;
 
 namespace RaftKv.Hosting.Settings;
@@ -36,6 +37,7 @@ internal sealed class SettingsFeed(
 
     private async Task RunAsync(CancellationToken stoppingToken)
     {
+        BackgroundTrace.Suppress();
         // Wait until startup has finished. Otherwise a bad value that is read at startup, such as the web server's addresses, would fail every start,
         // and nobody could correct the key. The wait is bounded, because a service may block startup until a setting arrives.
         using (CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(started, stoppingToken))

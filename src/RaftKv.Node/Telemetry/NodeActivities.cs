@@ -6,10 +6,10 @@ namespace RaftKv.Node.Telemetry;
 /// <summary>Traces requests under the activity source <c>RaftKv.Node</c>. It costs nothing without a listener.</summary>
 internal static class NodeActivities
 {
-    private static readonly ActivitySource Source = new(NodeMetrics.Name);
+    public static ActivitySource Source { get; } = new(NodeMetrics.Name);
 
-    /// <summary>Whether there is a listener.</summary>
-    public static bool Wanted => Source.HasListeners();
+    /// <summary>Whether there is a listener, and the request is not a background call of the library.</summary>
+    public static bool Wanted => Source.HasListeners() && !BackgroundTrace.IsSuppressed;
 
     /// <summary>Runs a request inside an activity, and records any error.</summary>
     public static async ValueTask<T> TraceAsync<T>(string name, NodeId node, GroupId group, Func<ValueTask<T>> request)

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Orleans.Configuration;
 using Orleans.Runtime;
 using RaftKv.Hosting.Running;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Watch;
 
@@ -58,6 +59,7 @@ internal sealed partial class RollCall(ProviderStore provider, MembershipKeys ke
     /// <summary>Answers roll calls until the token is canceled or the store fails permanently.</summary>
     public async Task AnswerAsync(SiloAddress self, CancellationToken stopping)
     {
+        BackgroundTrace.Suppress();
         while (!stopping.IsCancellationRequested)
         {
             try

@@ -6,6 +6,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Node.Threads;
 using RaftKv.Objects;
 using RaftKv.Records;
@@ -108,6 +109,7 @@ internal sealed class ErasureStarter(
 
     private async Task RunAsync()
     {
+        BackgroundTrace.Suppress();
         while (Continues())
         {
             try

@@ -1,5 +1,6 @@
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Records;
 
@@ -29,6 +30,7 @@ internal sealed class FormerMembers(IRaftNode node, StoreRecords records)
 
     private async Task TrimAsync()
     {
+        BackgroundTrace.Suppress();
         try
         {
             RecordChange earlier = FormerMemberRecords.Add(NodeId.None, address: null);

@@ -7,6 +7,7 @@ using RaftKv.Commands;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Storage;
 
@@ -65,6 +66,7 @@ internal sealed class MemberEraser(
 
     private async Task RunAsync()
     {
+        BackgroundTrace.Suppress();
         try
         {
             while (TakeDue())

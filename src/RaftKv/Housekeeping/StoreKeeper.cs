@@ -3,6 +3,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 
 namespace RaftKv.Housekeeping;
@@ -160,6 +161,7 @@ internal sealed class StoreKeeper : IDisposable
 
     private async Task TellAsync(StoreCommand command)
     {
+        BackgroundTrace.Suppress();
         bool isNews = command is not ChangeAlarmCommand { IsOver: false } raised || !_machine.Alarms.Contains(raised.Alarm);
         try
         {

@@ -1,6 +1,7 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Transactions;
 
@@ -114,6 +115,7 @@ internal sealed class ExpiryGate(OpeningNode node, StoreReader reader, LeaseRout
 
     private async Task AttemptAsync()
     {
+        BackgroundTrace.Suppress();
         CallDeadline deadline = node.CallTimeout.Begin();
         await reader.BarrierAsync(CancellationToken.None).InPlace();
         Pass();

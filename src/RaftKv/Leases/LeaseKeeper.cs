@@ -2,6 +2,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 
 namespace RaftKv.Leases;
@@ -159,6 +160,7 @@ internal sealed class LeaseKeeper
     /// <summary>Whether a quorum confirms the current leader before the request timeout.</summary>
     public async Task<bool> IsConfirmedAsync()
     {
+        BackgroundTrace.Suppress();
         try
         {
             await _node.ReadBarrierAsync().InPlace();
@@ -266,6 +268,7 @@ internal sealed class LeaseKeeper
 
     private async Task LoadAsync(Term term)
     {
+        BackgroundTrace.Suppress();
         try
         {
             // The barrier completes only after the leader has committed an entry of its term, so all earlier grants are then visible.
@@ -314,6 +317,7 @@ internal sealed class LeaseKeeper
 
     private async Task ConfirmAsync()
     {
+        BackgroundTrace.Suppress();
         while (true)
         {
             List<LeaseCall> calls;
@@ -377,6 +381,7 @@ internal sealed class LeaseKeeper
 
     private async Task<bool> TryLogAsync(Term term, LeaseBatch batch)
     {
+        BackgroundTrace.Suppress();
         if (batch.IsEmpty)
             return batch.Calls.Count == 0 || await IsConfirmedAsync().InPlace();
         try

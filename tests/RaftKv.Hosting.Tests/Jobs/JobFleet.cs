@@ -75,7 +75,8 @@ internal sealed class JobFleet : IAsyncDisposable
         await this[replica].Host.StartAsync();
         await Until.True(async () => (await CheckAsync(replica)).Data.Count > 0 || this[replica].Log.Lines.Any(IsOfJob), "the replica has joined");
 
-        static bool IsOfJob(string line) => line.StartsWith("The job", StringComparison.Ordinal);
+        static bool IsOfJob(string line) => line.StartsWith("The job report is waiting", StringComparison.Ordinal)
+            || line.StartsWith("The job report cannot", StringComparison.Ordinal);
     }
 
     public async Task StopAsync()

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using RaftKv.Client;
 using RaftKv.Etcd;
+using RaftKv.Hosting.Jobs;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Coordination;
@@ -19,6 +20,19 @@ namespace RaftKv.Hosting.Tests.Jobs;
 public sealed class JobRunTests
 {
     private static readonly DateTimeOffset First = Time("2031-01-02 02:00");
+
+    [Fact]
+    public void A_unit_test_constructs_a_run_and_inspects_what_it_would_commit()
+    {
+        JobRun run = new(First);
+        Operation[] writes = [Operation.Put("a", "1"), Operation.Delete("b")];
+
+        run.CommitOnCompletion(Transaction.When(Compare.Version("a").Equal(0)).Then(writes[0]));
+        Assert.Single(run.CompletionTransaction.Compares);
+        run.CommitOnCompletion(Transaction.Always(writes[1]));
+
+        Assert.Equal(writes, run.CompletionTransaction.Success);
+    }
 
     [Fact]
     public async Task A_failed_run_is_reported_and_retried_with_backoff_without_stopping_the_host()
@@ -200,8 +214,11 @@ public sealed class JobRunTests
         await fleet.RunAtAsync(First);
         await fleet.DeployAsync();
         await fleet.RunAtAsync(First.AddDays(1));
+        JobOperations operations = new(client, fleet.Clock);
+        await Until.True(async () => (await operations.RunNowAsync("report", default)).Outcome == JobChangeOutcome.Done, "a run is requested");
+        await fleet.UntilCompletedAsync(First.AddDays(1).AddMilliseconds(1));
         await fleet.StopAsync();
 
-        Assert.Equal([First, First.AddDays(1)], await fleet.ListCompletedAsync());
+        Assert.Equal([First, First.AddDays(1), First.AddDays(1).AddMilliseconds(1)], await fleet.ListCompletedAsync());
     }
 }

@@ -1,8 +1,12 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Health;
 using RaftKv.Hosting.Jobs;
 using RaftKv.Testing.Backups;
 using RaftKv.Testing.Scenarios;
 using RaftKv.Testing.World;
+using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
 namespace RaftKv.Hosting.Tests.Jobs;
@@ -18,6 +22,7 @@ internal sealed class SimulatedJobFleet : IDisposable
     private readonly SimulatedCluster _cluster;
     private readonly KeyValueStore[] _stores;
     private readonly Replica?[] _replicas;
+    private readonly TaskCompletionSource _disposing = new();
 
     public SimulatedJobFleet(int members, string now = "2031-01-01 12:00")
     {
@@ -43,6 +48,23 @@ internal sealed class SimulatedJobFleet : IDisposable
 
     public List<JobRun> Attempts { get; } = [];
 
+    /// <summary>What the job does besides recording its due time.</summary>
+    public Func<JobRun, CancellationToken, Task> Work { get; set; } = static (_, _) => Task.CompletedTask;
+
+    /// <summary>Completes when the test has ended, so a run that returns it hangs.</summary>
+    public Task Disposing => _disposing.Task;
+
+    public KeyValueStore Store => _stores[^1];
+
+    /// <summary>Begins the shutdown of replicas that start from now on.</summary>
+    public CancellationToken Draining { get; set; }
+
+    public JobOperations Operations => new(Store, new WallClock(this, 0));
+
+    public JobStatus Status => Assert.Single(Await(Operations.ListAsync(null, default)).Jobs);
+
+    public LineLogger Log { get; } = new();
+
     /// <summary>Starts the replicas in order, so the first one runs the job.</summary>
     public void Start()
     {
@@ -56,11 +78,12 @@ internal sealed class SimulatedJobFleet : IDisposable
     {
         ServiceCollection services = new();
         services.AddSingleton(this).AddSingleton<IKeyValueStore>(_stores[replica]).AddSingleton<TimeProvider>(new WallClock(this, replica));
+        services.AddSingleton<ILoggerFactory>(Log);
         Register(new RaftKvBuilder(services));
         ServiceProvider provider = services.BuildServiceProvider();
         JobScheduler scheduler = provider.GetRequiredKeyedService<JobScheduler>("raftkv-job-report");
         CancellationTokenSource stopping = new();
-        _replicas[replica] = new Replica(provider, scheduler, stopping, scheduler.RunAsync(stopping.Token));
+        _replicas[replica] = new Replica(provider, scheduler, stopping, scheduler.RunAsync(Draining, stopping.Token));
         _cluster.Run(Second);
     }
 
@@ -100,14 +123,28 @@ internal sealed class SimulatedJobFleet : IDisposable
     /// <summary>Lets every timeout of the schedulers pass, so that a spurious run would show, and then lists the committed due times.</summary>
     public DateTimeOffset[] ListCompleted()
     {
-        _cluster.Run(10 * Second);
-        Task<DateTimeOffset[]> listed = JobFleet.ListCompletedAsync(_stores[^1]);
-        _cluster.RunUntil(() => listed.IsCompleted);
-        return listed.GetAwaiter().GetResult();
+        Run(seconds: 10);
+        return Await(JobFleet.ListCompletedAsync(Store));
+    }
+
+    /// <summary>Lets timers run, while the wall clock stands still.</summary>
+    public void Run(int seconds) => _cluster.Run(seconds * Second);
+
+    public T Await<T>(Task<T> task)
+    {
+        _cluster.RunUntil(() => task.IsCompleted);
+        return task.GetAwaiter().GetResult();
+    }
+
+    public HealthCheckResult Check(int replica)
+    {
+        JobCheck check = new(_replicas[replica]!.Scheduler);
+        return Await(check.CheckHealthAsync(new() { Registration = new HealthCheckRegistration("job", check, HealthStatus.Degraded, null) }));
     }
 
     public void Dispose()
     {
+        _disposing.SetResult();
         Stop();
         foreach ((SimulatedNode node, KeyValueStore store) in _cluster.Nodes.Zip(_stores))
         {
@@ -133,7 +170,7 @@ internal sealed class SimulatedJobFleet : IDisposable
         {
             run.CommitOnCompletion(Transaction.Always(Operation.Put($"done/{run.DueTime.ToUniversalTime():O}", "")));
             fleet.Attempts.Add(run);
-            return Task.CompletedTask;
+            return fleet.Work(run, cancellationToken);
         }
     }
 

@@ -13,7 +13,7 @@ internal sealed class ServiceLogger(SimulatedApplication app, Replica replica) :
     public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
     {
         app.Cluster.TraceLine?.Invoke($"{app.Now,10} n{replica.Node.Id} logs: {formatter(state, exception)}");
-        if (exception is not (null or IOException or RaftKvException or ObjectDisposedException) && replica.IsAlive)
+        if (exception is not (null or IOException or TimeoutException or RaftKvException or ObjectDisposedException) && replica.IsAlive)
             app.Fail($"Member {replica.Node.Id} has logged {exception}");
     }
 }

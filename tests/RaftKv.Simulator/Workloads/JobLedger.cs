@@ -10,6 +10,15 @@ internal sealed class JobLedger(SimulatedApplication app)
 
     private readonly List<Attempt> _attempts = [];
 
+    /// <summary>The due times of the requested extra runs.</summary>
+    public HashSet<DateTimeOffset> Triggers { get; } = [];
+
+    /// <summary>The fencing tokens of the attempts that an operator has canceled.</summary>
+    public HashSet<long> Canceled { get; } = [];
+
+    /// <summary>Ranges of revisions in which the job was paused.</summary>
+    public List<(long From, long To)> Pauses { get; } = [];
+
     public static DateTimeOffset DueTimeOf(KeyValue done) => DateTimeOffset.Parse(done.KeyText[Prefix.Length..], CultureInfo.InvariantCulture);
 
     public void Start(Attempt attempt)
@@ -27,6 +36,9 @@ internal sealed class JobLedger(SimulatedApplication app)
     {
         Dictionary<DateTimeOffset, KeyValue> done = committed.ToDictionary(DueTimeOf);
         long newest = committed.Max(static write => write.ModRevision);
+        app.Require(Triggers.All(done.ContainsKey), "A requested run was never committed.");
+        foreach ((long from, long to) in Pauses)
+            app.Require(!_attempts.Exists(attempt => attempt.Token > from && attempt.Token <= to), $"A run started in the pause of revision {from}.");
         foreach (IGrouping<DateTimeOffset, Attempt> due in _attempts.GroupBy(static attempt => attempt.Due))
         {
             if (!done.Remove(due.Key, out KeyValue? write))
@@ -38,6 +50,7 @@ internal sealed class JobLedger(SimulatedApplication app)
             Attempt last = due.MaxBy(static attempt => attempt.Token)!;
             app.Require(write.Version == 1, $"The writes for {due.Key:O} were committed {write.Version} times.");
             app.Require(write.ValueText == $"{last.Token}", $"{due.Key:O} has the writes of attempt {write.ValueText}, but {last.Token} came later.");
+            app.Require(!Canceled.Contains(last.Token), $"{due.Key:O} was completed by a canceled attempt.");
             app.Require(last.HasReturned, $"{due.Key:O} was completed by an attempt that did not finish.");
         }
         app.Require(done.Count == 0, "Writes were committed without a run.");

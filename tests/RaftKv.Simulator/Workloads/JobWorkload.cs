@@ -13,6 +13,7 @@ namespace RaftKv.Simulator.Workloads;
 /// <remarks>
 /// <see cref="JobLedger"/> checks that runs do not overlap and that each is committed once. One wrong clock among three must not make a run early.
 /// After the faults the job must catch up, and run on time by the newest schedule. With <see cref="MissedRuns.RunAll"/>, no due time may be missing.
+/// An operator pauses the job, cancels runs and requests extra ones.
 /// </remarks>
 internal sealed class JobWorkload(SimulatedApplication app, string[] settings) : FeatureWorkload
 {
@@ -21,13 +22,14 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     // A replica that is alone trusts its own clock after five seconds.
     private const long AloneMicrosMax = 4 * Second;
 
-    private static readonly KeyRange Registrations = KeyRange.Prefix($"{JobDefinition.KeyRoot}{Name}/replicas/");
+    private static readonly KeyRange Registrations = KeyRange.Prefix($"{JobKeys.Root}{Name}/replicas/");
 
     // Both have a due time every two seconds: one at even seconds, and one at odd seconds.
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(2);
     private static readonly ScheduleDefinition[] Schedules = [new() { Interval = Period }, new() { Cron = "1/2 * * * * *", TimeZone = "UTC" }];
 
     private readonly MissedRuns _missed = Enum.Parse<MissedRuns>(settings[0]);
+    private readonly TimeSpan? _timeout = settings is [_, "timeout"] ? TimeSpan.FromSeconds(4) : null;
     private readonly SplittableRandom _random = app.Cluster.Random.Fork("jobs");
     private readonly JobLedger _ledger = new(app);
     private readonly List<(Replica Replica, JobScheduler Scheduler, CancellationTokenSource Stop)> _schedulers = [];
@@ -43,32 +45,48 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         // A replica that is left alone with a clock that is wrong by days would run every due time of those days.
         bool isFarOff = plan.Scenario.Steps.Any(static step =>
             step.Words.Split(' ') is ["wallclock", _, var error] && Math.Abs(long.Parse(error, CultureInfo.InvariantCulture)) > 100 * Second);
-        plan.Enable($"{(isFarOff || plan.Random.Chance(0.4) ? MissedRuns.RunOnce : MissedRuns.RunAll)}");
+        plan.Enable($"{(isFarOff || plan.Random.Chance(0.4) ? MissedRuns.RunOnce : MissedRuns.RunAll)}{(plan.Random.Chance(0.3) ? " timeout" : "")}");
         plan.Repeat(plan.Random.Chance(0.3) ? 1 : 0, "reschedule");
+        foreach (string operation in (string[])["pause", "cancel", "trigger"])
+            plan.Repeat(plan.Random.Chance(0.5) ? 1 + plan.Random.Next(5) : 0, operation);
     }
 
     public override void Start(Replica replica)
     {
         if (!JobSchedule.TryCreate(Schedules[_schedule], out JobSchedule? schedule, out string? error))
             throw new SimulationException($"{error}");
-        JobDefinition job = new(Name, schedule, _missed);
+        JobDefinition job = new(Name, schedule, _missed, _timeout);
         JobScheduler scheduler = new(
-            replica.Store, job, (run, cancel) => RunAsync(replica, run, cancel), replica.Time, new ServiceLogger(app, replica));
+            replica.Store, job, $"{replica.Node.Id}", (run, cancel) => RunAsync(replica, run, cancel), replica.Time, new ServiceLogger(app, replica));
         CancellationTokenSource stop = CancellationTokenSource.CreateLinkedTokenSource(replica.Stopping);
         _schedulers.Add((replica, scheduler, stop));
-        replica.Services.Add(scheduler.RunAsync(stop.Token));
+        replica.Services.Add(scheduler.RunAsync(stop.Token, stop.Token));
     }
 
-    // Processes that start from now on have the other schedule.
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random)
     {
-        _schedule = words is ["reschedule"] ? 1 : throw Unknown(words);
-        return Task.CompletedTask;
+        JobOperations operations = new(replica.Store, replica.Time);
+        switch (words)
+        {
+            case ["pause"]:
+                return PauseAsync(operations, replica, 1 + random.Next(5000));
+            case ["cancel"]:
+                return CancelAsync(operations, replica);
+            case ["trigger"]:
+                return operations.RunNowAsync(Name, default);
+            case ["reschedule"]:
+                // Processes that start from now on have the other schedule.
+                _schedule = 1;
+                return Task.CompletedTask;
+            default:
+                throw Unknown(words);
+        }
     }
 
     public override void Poll()
     {
         _schedulers.RemoveAll(static one => !one.Replica.IsAlive || one.Stop.IsCancellationRequested);
+        _ledger.Triggers.UnionWith(_schedulers.Select(static one => one.Scheduler.Snapshot?.Trigger).OfType<DateTimeOffset>());
         app.Inspect(view =>
         {
             long[] registered = [.. view.Range(new RangeQuery { Key = Registrations.Start, RangeEnd = Registrations.End!.Value })
@@ -85,6 +103,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
     {
         _isFinishing = true;
         await CompleteRolloutAsync();
+        await app.RetryAsync(static leader => new JobOperations(leader.Store, leader.Time).ResumeAsync(Name, default));
         // A crashed replica's registration takes ten seconds to expire, and a new leader may extend it. Runs that were completed early are not
         // repeated, so the job may also rest until the correct time has passed them.
         await app.UntilAsync(
@@ -93,10 +112,36 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
             () => $"The job does not run on time by its newest schedule ({_schedulers.FirstOrDefault().Scheduler?.State})");
         IReadOnlyList<KeyValue> committed = await app.ReadAsync(JobLedger.Prefix);
         _ledger.Check(committed);
-        DateTimeOffset[] times = [.. committed.Select(JobLedger.DueTimeOf)];
+        DateTimeOffset[] times = [.. committed.Select(JobLedger.DueTimeOf).Where(IsScheduled)];
         // A change of the schedule shifts the due times by a second, and during a rollout it can change back.
         if (_missed == MissedRuns.RunAll && !_mayFollowWrongClock)
             app.Require(times.Zip(times.Skip(1)).All(pair => pair.Second - pair.First <= Period * (1 + _schedule)), "A missed due time was skipped.");
+    }
+
+    // The due time of an extra run is a reading of the operator's clock, in microseconds.
+    private static bool IsScheduled(DateTimeOffset due) => due.Ticks % TimeSpan.TicksPerSecond == 0;
+
+    private async Task PauseAsync(JobOperations operations, Replica replica, int millis)
+    {
+        await operations.PauseAsync(Name, default);
+        await replica.DelayAsync(millis);
+        if (await replica.Store.RangeAsync(KeyRange.Single(new JobKeys(Name).Paused)) is { Items: [var pause] } found)
+            _ledger.Pauses.Add((pause.CreateRevision, found.Revision));
+        await operations.ResumeAsync(Name, default);
+    }
+
+    private async Task CancelAsync(JobOperations operations, Replica replica)
+    {
+        for (int polls = 0; polls < 10; polls++)
+        {
+            if (await operations.ListAsync(null, default) is { Jobs: [{ Run.FencingToken: var token }] }
+                && await operations.CancelRunAsync(Name, token, default) is { Outcome: JobChangeOutcome.Done })
+            {
+                _ledger.Canceled.Add(token);
+                return;
+            }
+            await replica.DelayAsync(200);
+        }
     }
 
     private bool IsSound(Replica replica) => app.Workload.SoundMembers().Contains(replica.Node);
@@ -117,7 +162,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         JobLedger.Attempt attempt = new(run.DueTime, run.FencingToken, () => replica.IsRunning && !cancel.IsCancellationRequested);
         DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockErrorMicros);
         DateTimeOffset slowest = app.Replicas.Append(replica).Min(static one => one.Time.GetUtcNow());
-        app.Require(_mayFollowWrongClock || run.DueTime <= now, $"The run for {run.DueTime:O} starts early, at {now:O}.");
+        app.Require(_mayFollowWrongClock || run.DueTime <= now || !IsScheduled(run.DueTime), $"The run for {run.DueTime:O} starts early, at {now:O}.");
         _ledger.Start(attempt);
         run.CommitOnCompletion(Transaction.Always(Operation.Put($"{JobLedger.Prefix}{run.DueTime:O}", $"{run.FencingToken}")));
         bool ignoresCancellation = _random.Chance(0.6);
@@ -133,7 +178,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
             if (!_isFinishing && _random.Chance(0.1))
                 throw new IOException("The job fails.");
             attempt.HasReturned = true;
-            _runsOnTime += _isFinishing && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _schedule ? 1 : 0;
+            _runsOnTime += _isFinishing && IsScheduled(run.DueTime) && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _schedule ? 1 : 0;
             app.Exercised(Feature.Jobs);
         }
         finally

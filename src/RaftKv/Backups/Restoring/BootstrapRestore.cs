@@ -5,6 +5,7 @@ using RaftKv.Diagnostics;
 using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -70,6 +71,7 @@ internal sealed class BootstrapRestore(
 
     private async Task RunAsync()
     {
+        BackgroundTrace.Suppress();
         Tell("opens once it has its cluster's state; if the cluster is new, the leader restores the backup");
         try
         {

@@ -2,6 +2,7 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Telemetry;
 using RaftKv.Raft;
 using RaftKv.Records;
 using RaftKv.Storage;
@@ -309,6 +310,7 @@ internal sealed class BackupKeeper : IDisposable
 
     private async Task RunAsync(BackupWriter writer, BackupJob job, bool isLast)
     {
+        BackgroundTrace.Suppress();
         bool isDamaged;
         try
         {
@@ -345,6 +347,7 @@ internal sealed class BackupKeeper : IDisposable
 
     private async Task FailAsync(BackupWriter writer, string failure)
     {
+        BackgroundTrace.Suppress();
         try
         {
             _state = await writer.FailAsync(failure).InPlace();

@@ -1,3 +1,4 @@
+using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -39,6 +40,7 @@ internal sealed class BarrierMonitor(IKeyValueStore store, string name, WaitQueu
 
     private async Task RunAsync()
     {
+        BackgroundTrace.Suppress();
         while (TakeNext() is ({ } next, long arrival))
         {
             try

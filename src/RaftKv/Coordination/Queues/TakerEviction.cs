@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using RaftKv.Node.Telemetry;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -64,6 +65,7 @@ internal sealed class TakerEviction(IKeyValueStore store, TimeProvider time, Ite
 
     private async Task RunAsync(QueueKeys keys, WaitQueue takers, CancellationToken stop)
     {
+        BackgroundTrace.Suppress();
         while (!stop.IsCancellationRequested)
         {
             try

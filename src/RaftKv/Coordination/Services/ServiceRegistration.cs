@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Coordination;
 
@@ -36,6 +37,7 @@ public sealed class ServiceRegistration : IAsyncDisposable
 
     private async Task KeepAsync(WaitEntry place)
     {
+        BackgroundTrace.Suppress();
         try
         {
             while (true)

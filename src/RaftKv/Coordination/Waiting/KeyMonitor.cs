@@ -1,3 +1,5 @@
+using RaftKv.Node.Telemetry;
+
 namespace RaftKv.Coordination;
 
 /// <summary>Detects that a holder's key was deleted or detached from its lease, while the lease is still valid.</summary>
@@ -49,6 +51,7 @@ internal sealed class KeyMonitor(
 
     private async Task WatchAsync()
     {
+        BackgroundTrace.Suppress();
         try
         {
             while (await HoldRules.InsistAsync(ReadAsync, time, ended).InPlace() is { } seen)

@@ -1,4 +1,5 @@
 using RaftKv.Leases;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Coordination;
 
@@ -182,6 +183,7 @@ internal sealed class LeasePool(IKeyValueStore store, TimeProvider time, TimePro
 
     private async Task KeepAliveAsync(HeldLease lease)
     {
+        BackgroundTrace.Suppress();
         long sentAt = _leaseTime.GetTimestamp();
         bool hasEnded = false;
         KeyMonitor? monitor = null;

@@ -1,3 +1,5 @@
+using RaftKv.Node.Telemetry;
+
 namespace RaftKv.Objects;
 
 /// <summary>Runs one kind of background work for a replica, one run at a time and with a pause between starts. Not thread-safe.</summary>
@@ -25,6 +27,7 @@ internal sealed class BackgroundJob(ObjectHost host, string name, string action,
 
     private async Task RunAsync(Func<Task> work)
     {
+        BackgroundTrace.Suppress();
         try
         {
             await work().InPlace();

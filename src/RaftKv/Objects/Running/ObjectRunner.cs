@@ -1,4 +1,5 @@
 using RaftKv.Diagnostics;
+using RaftKv.Node.Telemetry;
 
 namespace RaftKv.Objects;
 
@@ -137,6 +138,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     private static async Task SnapshotBeforeStopAsync(ObjectHost host, ObjectKeys keys, Func<ObjectRunner<TState>> open, CancellationToken token)
     {
+        BackgroundTrace.Suppress();
         try
         {
             if (host.Node is { Leader: not null, Status.StopReason: null } && new ObjectReader(host.Reader, keys).HasCommandsToReplay())
@@ -160,6 +162,7 @@ internal sealed class ObjectRunner<TState> : IObjectRunner, IDisposable
 
     private async Task StartAsync()
     {
+        BackgroundTrace.Suppress();
         try
         {
             await _host.UntilOpenAsync().InPlace();

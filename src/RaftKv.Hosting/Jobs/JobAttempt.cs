@@ -1,0 +1,62 @@
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
+
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>One call of a job's code, and its span. The call has its own pool thread, so that code that blocks can be abandoned too.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "A source without a timer holds nothing, and an abandoned call still uses its token.")]
+internal sealed class JobAttempt(string job, JobRun run)
+{
+    private readonly CancellationTokenSource _cancellation = new();
+    private readonly TaskCompletionSource<Exception?> _returned = new();
+    private Activity? _span;
+
+    public JobRun Run => run;
+
+    public bool IsCanceled => _cancellation.IsCancellationRequested;
+
+    /// <summary>Completes when the job's code has ended, with its exception or null.</summary>
+    public Task<Exception?> Returned => _returned.Task;
+
+    public void Start(Func<JobRun, CancellationToken, Task> work, Scheduler scheduler)
+    {
+        Activity? background = Activity.Current;
+        Activity.Current = null;
+        _span = NodeActivities.Source.StartActivity($"job {job}")?.SetTag("raftkv.job.name", job)
+            .SetTag("raftkv.job.due_time", JobKeys.Format(run.DueTime)).SetTag("raftkv.job.fencing_token", run.FencingToken);
+        ExecutionContext? context = ExecutionContext.Capture();
+        Activity.Current = background;
+        scheduler.Post(() => _ = CallAsync(work, context));
+    }
+
+    /// <summary>Cancels the token immediately. Its callbacks run on the thread pool.</summary>
+    public void Cancel() => _ = _cancellation.CancelAsync();
+
+    public void RecordFailure(Exception failure) =>
+        _span?.SetStatus(ActivityStatusCode.Error, failure.Message).SetTag("error.type", failure.GetType().FullName);
+
+    public void End()
+    {
+        run.End();
+        _span?.Dispose();
+    }
+
+    private async Task CallAsync(Func<JobRun, CancellationToken, Task> work, ExecutionContext? context)
+    {
+        if (context is not null)
+            ExecutionContext.Restore(context);
+        Exception? failure = null;
+        try
+        {
+            _cancellation.Token.ThrowIfCancellationRequested();
+            await work(run, _cancellation.Token).ConfigureAwait(false);
+        }
+        catch (Exception thrown)
+        {
+            failure = thrown;
+        }
+        _returned.SetResult(failure);
+    }
+}

@@ -1,0 +1,99 @@
+namespace RaftKv.Hosting.Jobs;
+
+/// <summary>All keys of a job at one revision.</summary>
+internal sealed record JobSnapshot
+{
+    // Without this limit, a hung run of a monthly job would go unreported for a month.
+    private static readonly TimeSpan UnreportedRunMax = TimeSpan.FromDays(1);
+
+    public JobSnapshot(JobKeys keys, IReadOnlyList<KeyValue> pairs, long revision)
+    {
+        (Keys, Revision, IsPaused, Trigger) = (keys, revision, Find(keys.Paused) is not null, JobKeys.TimeOf(Find(keys.Trigger)));
+        Replicas = [.. pairs.Where(ContenderKey.Is).OrderBy(static replica => replica.CreateRevision)];
+        if (Find(keys.State) is not { } stored)
+            return;
+        StateRevision = stored.ModRevision;
+        try
+        {
+            State = JobState.Read(stored);
+        }
+        catch (InvalidDataException unreadable)
+        {
+            Problem = unreadable.Message;
+        }
+
+        KeyValue? Find(string key) => pairs.FirstOrDefault(pair => pair.KeyText == key);
+    }
+
+    public JobKeys Keys { get; }
+
+    public long Revision { get; init; }
+
+    /// <summary>The state, or null if it is missing or unreadable.</summary>
+    public JobState? State { get; init; }
+
+    /// <summary>The revision at which the state was written, or 0 if it is missing.</summary>
+    public long StateRevision { get; init; }
+
+    /// <summary>Why the state is unreadable.</summary>
+    public string? Problem { get; }
+
+    public bool IsPaused { get; }
+
+    /// <inheritdoc cref="JobKeys.Trigger"/>
+    public DateTimeOffset? Trigger { get; }
+
+    /// <summary>The registrations, oldest first. The first one runs the job.</summary>
+    public KeyValue[] Replicas { get; }
+
+    public bool Exists => StateRevision != 0 || Replicas.Length > 0 || IsPaused || Trigger is not null;
+
+    /// <summary>How many replicas have release 0.3, which ignores pauses and triggers, and does not watch the state during a run.</summary>
+    public int OldReplicas => Replicas.Count(static replica => JobKeys.ReplicaOf(replica) is null);
+
+    public bool HasOldRunner => Replicas is [var runner, ..] && JobKeys.ReplicaOf(runner) is null;
+
+    public bool IsRunning => HasOldRunner
+        ? State is { Pending: not null, RetryAt: null }
+        : Replicas is [var runner, ..] && State?.Attempt?.Registration == runner.CreateRevision;
+
+    /// <summary>The stored schedule, or null if this process cannot use it.</summary>
+    public JobSchedule? FindSchedule() =>
+        State is not null && JobSchedule.TryCreate(State.Schedule, out JobSchedule? schedule, out _) ? schedule : null;
+
+    public static async Task<JobSnapshot> ReadAsync(IKeyValueStore store, JobKeys keys, CancellationToken cancellationToken)
+    {
+        RangeResult found = await store.RangeAsync(keys.All, cancellationToken: cancellationToken).ConfigureAwait(false);
+        return new JobSnapshot(keys, found.Items, found.Revision);
+    }
+
+    public JobStatus Describe(JobSchedule? schedule, DateTimeOffset now)
+    {
+        DateTimeOffset? next = State?.NextRetry ?? (schedule is null ? null : State?.FindNext(schedule));
+        JobState.RunStart? attempt = HasOldRunner ? null : State?.Attempt;
+        TimeSpan? age = attempt?.StartedAt > now ? TimeSpan.Zero : now - attempt?.StartedAt;
+        return new JobStatus(Keys.Name, Replicas.Length)
+        {
+            OldReplicas = OldReplicas,
+            Schedule = State?.Schedule.ToString(),
+            IsPaused = IsPaused,
+            IsRunRequested = Trigger is not null,
+            IsHung = IsRunning && now - ExpectedEnd(State!, attempt, schedule) > JobState.ClockTolerance,
+            IsOverdue = !IsPaused && now - next > JobState.ClockTolerance,
+            Pending = State?.Unfinished,
+            NextRun = next,
+            Run = IsRunning ? new RunningJob(StateRevision, JobKeys.ReplicaOf(Replicas[0]), attempt?.StartedAt, age, attempt?.Timeout) : null,
+            Failures = State?.Failures ?? 0,
+            LastRun = State?.LastRun,
+            LastFailure = State?.LastFailure,
+            Problem = Problem,
+        };
+    }
+
+    private static DateTimeOffset? ExpectedEnd(JobState state, JobState.RunStart? attempt, JobSchedule? schedule)
+    {
+        // Release 0.3 does not store the start, so the earliest possible time replaces it.
+        DateTimeOffset start = attempt?.StartedAt ?? new[] { state.Pending, state.LastRun?.EndedAt, state.LastFailure?.EndedAt }.Max()!.Value;
+        return start + attempt?.Timeout ?? new[] { schedule?.Next(start), start + UnreportedRunMax }.Min();
+    }
+}
