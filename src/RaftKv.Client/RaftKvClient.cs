@@ -95,6 +95,8 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
 
     TimeProvider IRemoteStore.Time => _leaseTime;
 
+    bool IRemoteStore.IsPlainEtcd => _writer.WasAlwaysRefused;
+
     /// <inheritdoc/>
     public async ValueTask<PutResult> PutAsync(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null, CancellationToken cancellationToken = default)

@@ -7,26 +7,35 @@ namespace RaftKv.Hosting;
 /// <typeparam name="T">The type of the item.</typeparam>
 public sealed class QueueDelivery<T>
 {
-    private readonly QueueItem _item;
+    /// <summary>Creates a delivery for a unit test of a handler. By default, it is the first attempt.</summary>
+    /// <param name="value">The item.</param>
+    public QueueDelivery(T value) => Value = value;
 
-    internal QueueDelivery(QueueItem item, T value) => (_item, Value) = (item, value);
+    internal QueueDelivery(QueueItem item, T value) => (Value, Id, Attempt, PreviousReason, IsLastAttempt, FencingToken) =
+        (value, item.Id, item.Attempt, item.PreviousReason, item.IsLastAttempt, item.FencingToken);
+
+    /// <inheritdoc cref="QueueItem.Id"/>
+    public string Id { get; init; } = "";
 
     /// <summary>The value that was enqueued.</summary>
     public T Value { get; }
 
     /// <inheritdoc cref="QueueItem.Attempt"/>
-    public int Attempt => _item.Attempt;
+    public int Attempt { get; init; } = 1;
 
     /// <summary>The type and message of the exception that ended the previous attempt. Null after a crash, and in the first attempt.</summary>
-    public string? PreviousReason => _item.PreviousReason;
+    public string? PreviousReason { get; init; }
 
     /// <summary>Whether the item becomes a dead letter if this attempt fails.</summary>
-    public bool IsLastAttempt => _item.IsLastAttempt;
+    public bool IsLastAttempt { get; init; }
 
     /// <summary>
     /// A number that increases with each attempt. Another system can keep out former attempts by rejecting tokens lower than the highest it has seen.
     /// </summary>
-    public long FencingToken => _item.FencingToken;
+    public long FencingToken { get; init; }
+
+    /// <summary>The transactions passed to <see cref="CommitOnCompletion"/> so far, combined into one. A unit test can inspect or run it.</summary>
+    public Transaction CompletionTransaction => Writes.Combine();
 
     internal CompletionWrites Writes { get; } = new();
 

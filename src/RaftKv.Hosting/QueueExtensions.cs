@@ -2,8 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Health;
 using RaftKv.Hosting.Queues;
 using RaftKv.Hosting.Running;
 
@@ -17,7 +19,7 @@ public static class QueueExtensions
     /// <typeparam name="THandler">The handler.</typeparam>
     /// <param name="builder">The store.</param>
     /// <param name="name">The queue's name.</param>
-    /// <param name="type">The JSON type information of the items. An item that cannot be deserialized fails like any other.</param>
+    /// <param name="type">The JSON type information of the items. An item that no replica can deserialize fails like any other.</param>
     /// <param name="options">The concurrency and the retries. Default null, for the defaults.</param>
     /// <remarks>At shutdown, the replica takes no more items, and finishes the items in progress within the host's shutdown timeout.</remarks>
     /// <exception cref="ArgumentException">The name is empty, the queue already has a handler, or an option is out of range.</exception>
@@ -31,12 +33,28 @@ public static class QueueExtensions
         QueueHandlerOptions chosen = options ?? new QueueHandlerOptions();
         if (chosen.FindProblem() is { } problem)
             throw new ArgumentException($"The handler of the queue '{name}' has an invalid option. {problem}", nameof(options));
-        if (!TryRegister(builder, new Registration(builder.Key, name, IsHandler: true)))
+        Registration key = new(builder.Key, name, IsHandler: true);
+        if (!TryRegister(builder, key))
             throw new ArgumentException($"The queue '{name}' already has a handler. For more parallelism, raise ConcurrencyMax.", nameof(name));
         builder.Services.TryAddScoped<THandler>();
-        builder.Services.AddSingleton<IHostedService>(provider => new QueueService(name, WorkGate.Of(provider, builder.Key), new QueueWorker<T>(
-            builder.GetAny(provider), name, type, chosen, (delivery, cancel) => HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
-            provider.GetRequiredService<ILogger<QueueService>>()).RunAsync));
+        builder.Services.AddKeyedSingleton(key, (provider, _) => new HandlerSupervisor(name, chosen.Timeout, ClockOf(provider), LoggerOf(provider)));
+        builder.Services.AddSingleton<IHostedService>(provider =>
+        {
+            QueueWorker<T> worker = new(
+                builder.GetAny(provider), name, type, chosen, (delivery, cancel) => HandleInScopeAsync<T, THandler>(provider, delivery, cancel),
+                LoggerOf(provider))
+            {
+                Replica = $"{Environment.MachineName}/{Environment.ProcessId}",
+                Supervisor = provider.GetRequiredKeyedService<HandlerSupervisor>(key),
+            };
+            return new QueueService(name, WorkGate.Of(provider, builder.Key), worker.RunAsync);
+        });
+        builder.Services.Configure<HealthCheckServiceOptions>(checks => checks.Registrations.Add(new HealthCheckRegistration(
+            builder.Key is null ? $"raftkv-queue-{name}" : $"raftkv-{builder.Key}-queue-{name}",
+            provider => new QueueCheck(
+                name, provider.GetRequiredKeyedService<HandlerSupervisor>(key),
+                provider.GetRequiredKeyedService<QueueMetrics>(key with { IsHandler = false })),
+            HealthStatus.Degraded, ["queues"])));
         return builder.AddQueueMetrics(name);
     }
 
@@ -48,14 +66,19 @@ public static class QueueExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
-        if (TryRegister(builder, new Registration(builder.Key, name, IsHandler: false)))
+        Registration key = new(builder.Key, name, IsHandler: false);
+        if (TryRegister(builder, key))
         {
-            builder.Services.AddLogging().AddSingleton<IHostedService>(provider => new QueueMetrics(
-                builder.GetAny(provider), builder.Key, name, provider.GetService<TimeProvider>() ?? TimeProvider.System,
-                provider.GetRequiredService<ILogger<QueueService>>()));
+            builder.Services.AddLogging().AddKeyedSingleton(
+                key, (provider, _) => new QueueMetrics(builder.GetAny(provider), builder.Key, name, ClockOf(provider), LoggerOf(provider)));
+            builder.Services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<QueueMetrics>(key));
         }
         return builder;
     }
+
+    private static TimeProvider ClockOf(IServiceProvider provider) => provider.GetService<TimeProvider>() ?? TimeProvider.System;
+
+    private static ILogger<QueueService> LoggerOf(IServiceProvider provider) => provider.GetRequiredService<ILogger<QueueService>>();
 
     private static bool TryRegister(RaftKvBuilder builder, Registration registration)
     {

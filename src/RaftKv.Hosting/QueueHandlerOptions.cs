@@ -25,9 +25,17 @@ public sealed class QueueHandlerOptions
     /// <value>Default 10 s; 100 ms to one day.</value>
     public TimeSpan TimeToLive { get; init; } = HoldOptions.Default.TimeToLive;
 
-    internal TakeOptions ForTaking() => new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan };
+    /// <summary>How long one attempt may run. Then the handler's token is canceled, and the attempt fails.</summary>
+    /// <value>Default null, for no limit; otherwise 1 ms to 30 days. Without a limit, an attempt is reported as overdue after 15 minutes.</value>
+    public TimeSpan? Timeout { get; init; }
+
+    internal TakeOptions ForTaking() =>
+        new() { AttemptsMax = AttemptsMax, TimeToLive = TimeToLive, WaitTimeout = System.Threading.Timeout.InfiniteTimeSpan };
 
     internal TimeSpan DelayAfter(int attempt) => Backoff.Delay(RetryDelay, RetryDelayMax, attempt);
+
+    /// <summary>The delay after an attempt that may have crashed its replica. That replica should be back before another tries the item.</summary>
+    internal TimeSpan DelayAfterUnfinished(int attempt) => Backoff.Delay(2 * TimeToLive, 60 * TimeToLive, attempt);
 
     /// <summary>Describes the first option that is out of range, or returns null.</summary>
     internal string? FindProblem() =>
@@ -38,5 +46,7 @@ public sealed class QueueHandlerOptions
             ? $"RetryDelayMax is {RetryDelayMax}, but must be between RetryDelay ({RetryDelay}) and a year."
         : TimeToLive < TimeSpan.FromMilliseconds(100) || TimeToLive > TimeSpan.FromDays(1)
             ? $"TimeToLive is {TimeToLive}, but must be between 100 ms and one day."
+        : Timeout < TimeSpan.FromMilliseconds(1) || Timeout > TimeSpan.FromDays(30)
+            ? $"Timeout is {Timeout}, but must be between 1 ms and 30 days, or null for no limit."
         : null;
 }

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using RaftKv.Coordination;
 using RaftKv.Samples.Cluster.Processes;
@@ -14,16 +15,8 @@ public sealed class MixedQueueTests
     [Theory, External]
     [InlineData("dc9170f0", false)]
     [InlineData(null, true)]
-    public async Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters(string? commit, bool recordsAges)
-    {
-        LibraryContext libraries = MixedObjectTests.Release(commit);
-        using TemporaryFolder folder = new();
-        IPEndPoint[] addresses = [.. FreePorts.Pick(2)];
-        Task<Func<string, Task<string?>>> starting =
-            libraries.Call<Task<Func<string, Task<string?>>>>(typeof(QueueReplica), nameof(StartAsync), folder.Path, 0, addresses);
-        await using KeyValueStore store = await OpenAsync(folder.Path, 1, addresses);
-        Func<string, Task<string?>> old = await starting;
-        try
+    public Task Consumers_of_both_releases_share_items_and_respect_claims_delays_and_dead_letters(string? commit, bool recordsAges) =>
+        RunAsync(commit, async (store, old) =>
         {
             await old("old");
             await store.Queues.EnqueueAsync(Name, "delayed"u8.ToArray(), TimeSpan.FromHours(1));
@@ -47,6 +40,69 @@ public sealed class MixedQueueTests
             await CompleteAsync(old, "delayed");
             Assert.Null(await store.Queues.TakeAsync(Name, Twice));
             Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));
+        });
+
+    [Fact, External]
+    public Task Racing_consumers_of_both_releases_complete_each_item_once_and_none_early() => RunAsync(null, async (store, old) =>
+    {
+        TakeOptions noWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = TimeSpan.FromHours(1) };
+        string[] values = [.. Enumerable.Range(0, 100).Select(static i => $"{i:d2}")];
+        await store.Queues.ScheduleAsync(Name, "early"u8.ToArray(), TimeProvider.System.GetUtcNow().AddHours(1));
+        await Task.WhenAll(values.Select((value, i) => i % 2 == 0 ? old(value) : store.Queues.EnqueueAsync(Name, KeyRange.Bytes(value)).AsTask()));
+        ConcurrentBag<string> completed = [];
+
+        await Task.WhenAll(DrainOldAsync(), DrainAsync(), DrainAsync());
+
+        Assert.Equal(values, completed.Order(StringComparer.Ordinal));
+
+        async Task DrainOldAsync()
+        {
+            for (; await old("take") is { } value; await old("complete"))
+                completed.Add(value);
+        }
+
+        async Task DrainAsync()
+        {
+            for (; await store.Queues.TakeAsync(Name, noWait) is { } item; await item.CompleteAsync())
+                completed.Add(item.ValueText);
+        }
+    });
+
+    // No consumer of this build runs, as after a rollback.
+    [Fact, External]
+    public Task An_older_consumer_alone_delivers_scheduled_items_and_follows_every_operation_but_the_pause() => RunAsync(null, async (store, old) =>
+    {
+        DateTimeOffset due = TimeProvider.System.GetUtcNow().AddSeconds(1);
+        string dated = await store.Queues.ScheduleAsync(Name, "dated"u8.ToArray(), due);
+        Assert.Equal("dated", await old("wait"));
+        Assert.True(TimeProvider.System.GetUtcNow() >= due);
+        Assert.Equal(dated, Assert.Single((await store.Queues.ListItemsAsync(Name, QueueItemState.Running)).Items).Id);
+        Assert.False(await store.Queues.PauseAsync(Name));
+
+        Assert.True(await store.Queues.RetryNowAsync(Name, dated));
+        Assert.Equal(nameof(RaftKvException), (await Record.ExceptionAsync(() => old("complete")))?.GetType().Name);
+        await CompleteAsync(old, "dated");
+        Assert.True(await store.Queues.CancelAsync(Name, await store.Queues.ScheduleAsync(Name, "canceled"u8.ToArray())));
+        Assert.True(await store.Queues.RetryNowAsync(Name, await store.Queues.ScheduleAsync(Name, "retried"u8.ToArray(), due.AddDays(1))));
+        await CompleteAsync(old, "retried");
+
+        await store.Queues.ResumeAsync(Name);
+        Assert.Null(await store.Queues.TakeAsync(Name, Twice));
+        Assert.Equal(0, await store.CountAsync(KeyRange.Prefix($"{Name}/")));
+    });
+
+    private static async Task RunAsync(string? commit, Func<KeyValueStore, Func<string, Task<string?>>, Task> test)
+    {
+        LibraryContext libraries = MixedObjectTests.Release(commit);
+        using TemporaryFolder folder = new();
+        IPEndPoint[] addresses = [.. FreePorts.Pick(2)];
+        Task<Func<string, Task<string?>>> starting =
+            libraries.Call<Task<Func<string, Task<string?>>>>(typeof(QueueReplica), nameof(StartAsync), folder.Path, 0, addresses);
+        await using KeyValueStore store = await OpenAsync(folder.Path, 1, addresses);
+        Func<string, Task<string?>> old = await starting;
+        try
+        {
+            await test(store, old);
         }
         finally
         {

@@ -20,7 +20,7 @@ internal static class QueueReplica
             RequestTimeout = TimeSpan.FromMinutes(1),
         });
 
-    /// <returns>A function that takes <c>take</c>, <c>complete</c>, <c>release</c>, <c>stop</c>, or a value to enqueue.</returns>
+    /// <returns>A function that takes <c>take</c>, <c>wait</c>, <c>complete</c>, <c>release</c>, <c>stop</c>, or a value to enqueue.</returns>
     public static async Task<Func<string, Task<string?>>> StartAsync(string directory, int member, IPEndPoint[] addresses)
     {
         KeyValueStore store = await OpenAsync(directory, member, addresses);
@@ -30,6 +30,8 @@ internal static class QueueReplica
         {
             if (word == "take")
                 return (held = await store.Queues.TakeAsync(Name, noWait))?.ValueText;
+            if (word == "wait")
+                return (held = await store.Queues.TakeAsync(Name, new WaitOptions { TimeToLive = noWait.TimeToLive }))?.ValueText;
             await (word switch
             {
                 "complete" => held!.CompleteAsync(),

@@ -28,6 +28,9 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
     // The timestamp at which a server last refused sessions, or 0.
     private long _refusedAt;
 
+    /// <summary>Whether the servers have refused every request for a session, as etcd does.</summary>
+    public bool WasAlwaysRefused => Volatile.Read(ref _refusedAt) != 0 && Volatile.Read(ref _session) is null;
+
     private ClientSession? Session => Volatile.Read(ref _session) is { IsEvicted: false } open ? open : null;
 
     private bool AreSessionsOff => Volatile.Read(ref _refusedAt) is not 0 and var at && time.GetElapsedTime(at) < AskAgainAfter;

@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using RaftKv.Coordination;
-using RaftKv.Hosting.Queues;
 using RaftKv.WebConsole.Answers;
 
 namespace RaftKv.WebConsole.Endpoints;
@@ -28,10 +27,10 @@ internal sealed class QueueEndpoints(KeyValueStore store, ConsoleGate gate)
     {
         ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
         RangeOptions first = new() { Serializable = true, KeysOnly = true, Limit = QueuesMax };
-        RangeResult found = await store.RangeAsync(KeyRange.Prefix(QueueMetrics.NameRoot), first, context.RequestAborted).ConfigureAwait(false);
+        RangeResult found = await store.RangeAsync(KeyRange.Prefix(QueueKeys.NameRoot), first, context.RequestAborted).ConfigureAwait(false);
         QueueAnswer[] queues = await Task.WhenAll(found.Items
             .Where(pair => !hidden.Contains(pair.Key))
-            .Select(static pair => pair.KeyText[QueueMetrics.NameRoot.Length..])
+            .Select(static pair => pair.KeyText[QueueKeys.NameRoot.Length..])
             .Where(name => name.Length > 0 && !IsHidden(name, hidden))
             .Select(name => DescribeAsync(name, context.RequestAborted))).ConfigureAwait(false);
         await ConsoleGate.SendAsync(context, new QueuesAnswer(queues, found.More), ConsoleJson.Default.QueuesAnswer).ConfigureAwait(false);

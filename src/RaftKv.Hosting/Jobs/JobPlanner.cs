@@ -1,3 +1,5 @@
+using RaftKv.Coordination;
+
 namespace RaftKv.Hosting.Jobs;
 
 /// <summary>Decides the next change of a job's state, on the replica that runs the job. Each registration gets a new instance.</summary>
@@ -30,7 +32,7 @@ internal sealed class JobPlanner(JobDefinition job, TimeProvider timers)
         // If exactly half of the clocks are far behind the job's cursor, ignore that half. Otherwise one bad clock out of two could stop the job.
         if (state is not null && 2 * clocks.Count(state.IsAheadOf) == clocks.Length)
             clocks = clocks[(clocks.Length / 2)..];
-        DateTimeOffset passed = clocks[(clocks.Length - 1) / 2];
+        DateTimeOffset passed = MajorityClock.Reached(clocks);
         bool needsPeers = clocks.Length == 1 && state is not null && (state.HasPeers || state.IsAheadOf(passed));
         _aloneSince = needsPeers ? _aloneSince ?? timers.GetTimestamp() : null;
 

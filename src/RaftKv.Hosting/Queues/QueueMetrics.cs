@@ -10,14 +10,12 @@ namespace RaftKv.Hosting.Queues;
 /// <summary>Polls a queue's status for the meter <c>RaftKv.Queues</c>, and stores the queue's name for the console.</summary>
 internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, string name, TimeProvider time, ILogger logger) : BackgroundService
 {
-    /// <summary>
-    /// The prefix under which each queue has an empty key, so that the console can list queues. A queue's own keys may be under any prefix.
-    /// </summary>
-    public const string NameRoot = "raftkv/queues/";
-
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
     private QueueStatus? _status;
+
+    /// <summary>The last status, or null while it cannot be read.</summary>
+    public QueueStatus? Status => Volatile.Read(ref _status);
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
@@ -55,13 +53,14 @@ internal sealed class QueueMetrics(IKeyValueStore store, string? storeKey, strin
 
     private async Task ListAsync(CancellationToken cancellationToken)
     {
-        Transaction add = Transaction.When(Compare.Version(NameRoot + name).Equal(0)).Then(Operation.Put(NameRoot + name, ""));
+        string key = QueueKeys.NameRoot + name;
+        Transaction add = Transaction.When(Compare.Version(key).Equal(0)).Then(Operation.Put(key, ""));
         await store.TryCommitAsync(add, cancellationToken).ConfigureAwait(false);
     }
 
     // While the status cannot be read, nothing is reported, because an old value would look healthy.
     private IEnumerable<Measurement<double>> Observe(Func<QueueStatus, double?> read) =>
-        Volatile.Read(ref _status) is { } status && read(status) is { } value
+        Status is { } status && read(status) is { } value
             ? [new Measurement<double>(value, new("raftkv.queue", name), new("raftkv.store", storeKey ?? ""))]
             : [];
 }

@@ -21,6 +21,10 @@ internal sealed class QueueService(string queue, WorkGate gate, Func<Cancellatio
         await LeaseReleaseGrace.WaitAsync(this).ConfigureAwait(false);
     }
 
-    protected override Task ExecuteAsync(CancellationToken stoppingToken) =>
-        gate.Admits($"The handler of the queue {queue}") ? run(stoppingToken, _aborting.Token) : Task.CompletedTask;
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        using CancellationTokenSource stopping = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, gate.Stopping);
+        if (gate.Admits($"The handler of the queue {queue}"))
+            await run(stopping.Token, _aborting.Token).ConfigureAwait(false);
+    }
 }

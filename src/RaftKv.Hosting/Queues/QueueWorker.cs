@@ -15,27 +15,51 @@ internal sealed class QueueWorker<T>(
     ILogger logger)
 {
     private const int CommitAttemptsMax = 10;
+    private const string ShutDown = "The last attempt did not finish: its replica was shut down.";
 
+    private readonly TakeOptions _taking = options.ForTaking();
     private readonly TimeSpan _retryInterval = TimeSpan.FromSeconds(1);
     private string? _problem;
 
+    /// <summary>The name under which operators see this replica's running items.</summary>
+    public string Replica { get; init; } = "replica";
+
+    public HandlerSupervisor Supervisor { get; init; } = new(name, options.Timeout, StoreEnvironment.TimeOf(store), logger);
+
     /// <param name="stopping">Stops the taking of items. The task completes when the items in progress are done.</param>
     /// <param name="aborting">Releases the items in progress, which cancels their handlers.</param>
-    public Task RunAsync(CancellationToken stopping, CancellationToken aborting) =>
-        Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(stopping, aborting)));
-
-    private async Task ConsumeAsync(CancellationToken stopping, CancellationToken aborting)
+    public async Task RunAsync(CancellationToken stopping, CancellationToken aborting)
     {
         BackgroundTrace.Suppress();
-        while (!stopping.IsCancellationRequested)
+        QueueConsumer consumer = store.Queues.CreateConsumer(name, new HandlerPolicy(StoreEnvironment.TimeOf(store))
+        {
+            Options = _taking,
+            Replica = Replica,
+            Timeout = options.Timeout,
+            DeadLettered = (id, record) => QueueLog.Exhausted(logger, id, name, record.Count, record.Reason),
+        });
+        using CancellationTokenRegistration stop = stopping.Register(consumer.Dispatcher.Stop);
+        Task dispatching = consumer.Dispatcher.RunAsync();
+        await Task.WhenAll(Enumerable.Range(0, options.ConcurrencyMax).Select(_ => ConsumeAsync(consumer, stopping, aborting))).ConfigureAwait(false);
+        // Without a quorum, the dispatcher's last request must not hold up the shutdown. Its keys then expire.
+        await Task.WhenAny(dispatching, PauseAsync()).ConfigureAwait(false);
+    }
+
+    private async Task ConsumeAsync(QueueConsumer consumer, CancellationToken stopping, CancellationToken aborting)
+    {
+        Task<QueueItem?>? next = null;
+        Action takeNext = () => next ??= TakeAsync(consumer, stopping);
+        while (next is not null || !stopping.IsCancellationRequested)
         {
             try
             {
-                QueueItem item = (await store.Queues.TakeAsync(name, options.ForTaking(), stopping).ConfigureAwait(false))!;
+                takeNext();
+                if (await Interlocked.Exchange(ref next, null)!.ConfigureAwait(false) is not { } item)
+                    return;
                 Volatile.Write(ref _problem, null);
-                await ProcessAsync(item, aborting).ConfigureAwait(false);
+                await ProcessAsync(consumer, item, takeNext, stopping, aborting).ConfigureAwait(false);
             }
-            catch (OperationCanceledException) when (stopping.IsCancellationRequested)
+            catch (OperationCanceledException) when (stopping.IsCancellationRequested && next is null)
             {
                 return;
             }
@@ -48,22 +72,35 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private async Task ProcessAsync(QueueItem item, CancellationToken aborting)
+    // Returns null if the dispatcher has stopped.
+    private async Task<QueueItem?> TakeAsync(QueueConsumer consumer, CancellationToken stopping)
+    {
+        // The call can begin inside the span of the previous item.
+        BackgroundTrace.Suppress();
+        return (await consumer.TakeAsync(_taking, new WaitDeadline(StoreEnvironment.TimeOf(store), _taking.WaitTimeout), stopping).InPlace()).Item;
+    }
+
+    private async Task ProcessAsync(QueueConsumer consumer, QueueItem item, Action takeNext, CancellationToken stopping, CancellationToken aborting)
     {
         // The release does not wait for the handler, so another replica gets the item even if the handler ignores its token.
         Task released = Task.CompletedTask;
-        CancellationTokenRegistration abort = aborting.Register(() => released = item.DisposeAsync().AsTask());
+        CancellationTokenRegistration abort = aborting.Register(() => released = ReleaseAtShutdownAsync(item));
         try
         {
-            await CompleteAsync(item, await HandleAsync(item).ConfigureAwait(false)).ConfigureAwait(false);
+            if (stopping.IsCancellationRequested || !item.IsHeld)
+                await item.ReturnAsync().ConfigureAwait(false);
+            else if (item.FollowsUnfinishedAttempt)
+                await BackOffAsync(item).ConfigureAwait(false);
+            else if (Deserialize(item, out T value) is not { } unreadable)
+                await AttemptAsync(item, value, takeNext).ConfigureAwait(false);
+            else if (await consumer.TryLeaveToOthersAsync(item).ConfigureAwait(false))
+                QueueLog.Unreadable(logger, item.Id, name, unreadable.Message);
+            else
+                await AbandonAsync(item, unreadable).ConfigureAwait(false);
         }
         catch (Exception failure) when (!item.IsHeld)
         {
-            QueueLog.Interrupted(logger, name, item.Attempt, failure);
-        }
-        catch (Exception failure)
-        {
-            await AbandonAsync(item, failure).ConfigureAwait(false);
+            QueueLog.Interrupted(logger, item.Id, name, item.Attempt, failure);
         }
         finally
         {
@@ -73,12 +110,67 @@ internal sealed class QueueWorker<T>(
         }
     }
 
-    private async Task<Transaction> HandleAsync(QueueItem item)
+    // The reason tells the next handler that no process has crashed, so that it does not delay the item.
+    private async Task ReleaseAtShutdownAsync(QueueItem item)
+    {
+        item.WaitEntry.Lease.Tell();
+        try
+        {
+            await item.AbandonAsync(reason: ShutDown).ConfigureAwait(false);
+        }
+        catch (Exception failure) when (failure is RaftKvException or ObjectDisposedException)
+        {
+            QueueLog.Interrupted(logger, item.Id, name, item.Attempt, failure);
+            await item.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    private ValueTask BackOffAsync(QueueItem item)
+    {
+        TimeSpan delay = options.DelayAfterUnfinished(item.Attempt - 1);
+        QueueLog.Unfinished(logger, item.Id, name, item.Attempt - 1, delay);
+        return item.ReturnAsync(delay, AttemptRecord.Unfinished);
+    }
+
+    // Returns the failure, which can be any exception of a converter or a constructor.
+    private Exception? Deserialize(QueueItem item, out T value)
+    {
+        try
+        {
+            value = JsonSerializer.Deserialize(item.Value.Span, type) ?? throw new JsonException("The item is the JSON value null.");
+            return null;
+        }
+        catch (Exception failure)
+        {
+            value = default!;
+            return failure;
+        }
+    }
+
+    private async Task AttemptAsync(QueueItem item, T value, Action takeNext)
     {
         Activity.Current = null;
-        T value = JsonSerializer.Deserialize(item.Value.Span, type) ?? throw new JsonException("The item is the JSON value null.");
+        using Activity? span = QueueTraces.StartProcess(name, item);
+        try
+        {
+            Task completing = CompleteAsync(item, await HandleAsync(item, value).ConfigureAwait(false));
+            // The next claim is sent together with the completion, so that they share a round trip and a flush.
+            takeNext();
+            await completing.ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            QueueTraces.Fail(span, failure);
+            if (!item.IsHeld)
+                throw;
+            await AbandonAsync(item, failure).ConfigureAwait(false);
+        }
+    }
+
+    private async Task<Transaction> HandleAsync(QueueItem item, T value)
+    {
         QueueDelivery<T> delivery = new(item, value);
-        await handle(delivery, item.Lost).ConfigureAwait(false);
+        await Supervisor.RunAsync(item, cancel => handle(delivery, cancel)).ConfigureAwait(false);
         return delivery.Writes.End();
     }
 
@@ -104,9 +196,9 @@ internal sealed class QueueWorker<T>(
     {
         TimeSpan delay = options.DelayAfter(item.Attempt);
         if (item.IsLastAttempt)
-            QueueLog.DeadLettered(logger, name, item.Attempt, failure);
+            QueueLog.DeadLettered(logger, item.Id, name, item.Attempt, failure);
         else
-            QueueLog.Failed(logger, name, item.Attempt, delay, failure);
+            QueueLog.Failed(logger, item.Id, name, item.Attempt, delay, failure);
         await item.AbandonAsync(delay, $"{failure.GetType().Name}: {failure.Message}", CancellationToken.None).ConfigureAwait(false);
     }
 

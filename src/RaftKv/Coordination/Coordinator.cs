@@ -22,7 +22,7 @@ internal sealed class Coordinator
         Elections = new Elections(store, time, restored, Line);
         Barriers = new Barriers(store, time, leases, admission, Line);
         Counters = new Counters(store);
-        Queues = new Queues(store, time, leases, Line);
+        Queues = new Queues(store, time, leases);
         Services = new Services(store, time, restored, Line);
         Transactions = new OptimisticRunner(store, time);
 

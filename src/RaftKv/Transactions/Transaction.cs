@@ -12,6 +12,9 @@ namespace RaftKv.Transactions;
 /// <example><c>Transaction.When(Compare.Version("k").Equal(0)).Then(Operation.Put("k", "v")).Else(Operation.Get("k"))</c></example>
 public sealed class Transaction
 {
+    /// <summary>A larger branch omits optional writes, such as a queue item's trace context, so that they do not exceed the store's limit.</summary>
+    internal const int OptionalWritesMax = 64;
+
     // The lists are not copied, so the caller must not modify them afterwards.
     internal Transaction(IReadOnlyList<Compare> compares, IReadOnlyList<Operation> success, IReadOnlyList<Operation> failure)
     {
@@ -59,15 +62,19 @@ public sealed class Transaction
     public Transaction Then(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, [.. Success, .. operations], Failure);
+        return new Transaction(Compares, Fit([.. Success, .. operations]), Failure);
     }
 
     /// <summary>Adds operations that run if any condition is false.</summary>
     public Transaction Else(params IReadOnlyList<Operation> operations)
     {
         ArgumentNullException.ThrowIfNull(operations);
-        return new Transaction(Compares, Success, [.. Failure, .. operations]);
+        return new Transaction(Compares, Success, Fit([.. Failure, .. operations]));
     }
+
+    private static Operation[] Fit(Operation[] operations) => operations.Length <= OptionalWritesMax
+        ? operations
+        : Array.ConvertAll(operations, static operation => (operation as TransactionOperation)?.Fallback ?? operation);
 
     private static bool Expires(Operation? operation) => operation is { HasTimeToLive: true };
 

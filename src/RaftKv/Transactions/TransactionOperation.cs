@@ -11,4 +11,7 @@ public sealed class TransactionOperation : Operation
 
     /// <summary>The inner transaction.</summary>
     public Transaction Transaction { get; }
+
+    /// <summary>The same operation without its optional writes, or null if it has none.</summary>
+    internal Operation? Fallback { get; init; }
 }

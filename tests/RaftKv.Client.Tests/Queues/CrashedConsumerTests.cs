@@ -1,10 +1,11 @@
 using RaftKv.Client.Tests.Support;
 using RaftKv.Coordination;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Tests.Coordination;
 
 namespace RaftKv.Client.Tests.Queues;
 
-/// <summary>Consumers that crashed while they waited. Their leases outlast the tests.</summary>
+/// <summary>Consumers of this release and of earlier ones that crashed while they waited. Their leases outlast the tests.</summary>
 public sealed class CrashedConsumerTests(Homes homes)
 {
     private static readonly WaitOptions Patient = new() { TimeToLive = Homes.LeaseTime };
@@ -18,8 +19,8 @@ public sealed class CrashedConsumerTests(Homes homes)
         for (int process = 1; process <= 3; process++)
         {
             await AddCrashedAsync(store, "stalled");
-            waiting.Add(new MeteredStore(store).Queues.TakeAsync("stalled", Patient).AsTask());
-            await Until.True(async () => await store.CountAsync(KeyRange.Prefix("stalled/")) == 1 + 2 * process, "it waits");
+            waiting.Add(new Interposed(store).Queues.TakeAsync("stalled", Patient).AsTask());
+            await Until.True(async () => await store.CountAsync(KeyRange.Prefix("stalled/")) == 1 + 3 * process, "it waits");
         }
 
         foreach (string value in new[] { "a", "b", "c" })
@@ -28,7 +29,7 @@ public sealed class CrashedConsumerTests(Homes homes)
         QueueItem?[] taken = await Task.WhenAll(waiting);
         Assert.Equal([("a", 1), ("b", 1), ("c", 1)], taken.Select(static item => (item!.ValueText, item.Attempt)).Order());
         await Task.WhenAll(taken.Select(static item => item!.CompleteAsync().AsTask()));
-        Assert.Equal("record", Assert.Single((await store.RangeAsync(KeyRange.Prefix("stalled/"))).Items).ValueText);
+        Assert.Equal("record", (await store.GetAsync("stalled/takers/7"))!.ValueText);
     }
 
     [Fact]
@@ -48,6 +49,7 @@ public sealed class CrashedConsumerTests(Homes homes)
     private static async Task AddCrashedAsync(IKeyValueStore store, string name)
     {
         long lease = (await store.Leases.GrantAsync(Homes.LeaseTime)).Id;
-        await store.PutAsync($"{name}/takers/{lease:x}", "", new PutOptions { Lease = lease });
+        foreach (string key in (string[])[$"{name}/takers/{lease:x}", new QueueKeys(name).Waiting.Text(ItemId.Create((ulong)lease, due: null))])
+            await store.PutAsync(key, "", new PutOptions { Lease = lease });
     }
 }

@@ -45,7 +45,7 @@ public sealed class QueueRetryTests(Homes homes)
     }
 
     [Theory, MemberData(nameof(Kinds))]
-    public async Task A_delayed_item_is_delivered_only_after_its_lease_is_gone(Home home)
+    public async Task A_delayed_item_is_delivered_when_its_lease_is_gone(Home home)
     {
         IKeyValueStore store = await homes.OpenAsync(home);
         await store.Queues.EnqueueAsync("later", "enqueued"u8.ToArray(), Homes.LeaseTime);
@@ -94,6 +94,61 @@ public sealed class QueueRetryTests(Homes homes)
         }
 
         Assert.Equal("abcde2", received);
+    }
+
+    [Theory, MemberData(nameof(Kinds))]
+    public async Task An_item_keeps_its_ID_through_retries_and_can_be_canceled_in_every_state(Home home)
+    {
+        IKeyValueStore store = await homes.OpenAsync(home);
+        string retried = await store.Queues.ScheduleAsync("renewals", default, DateTimeOffset.UnixEpoch);
+        (string dated, Operation add) = await store.Queues.PrepareScheduleAsync("renewals", default, DateTimeOffset.UnixEpoch.AddYears(99));
+        await store.TransactAsync(Transaction.Always(add));
+        string delayed = await store.Queues.ScheduleAsync("renewals", default, Homes.LeaseTime * 5);
+        for (int attempt = 1; attempt <= 3; attempt++)
+            await (await store.Queues.TakeAsync("renewals", NoWait))!.AbandonAsync();
+        await using QueueItem running = (await store.Queues.TakeAsync("renewals", NoWait))!;
+        Assert.Equal((retried, 4), (running.Id, running.Attempt));
+
+        Assert.True(await store.Queues.CancelAsync("renewals", retried));
+        Assert.True(await store.TransactAsync(transaction => store.Queues.CancelAsync(transaction, "renewals", dated).AsTask()));
+        await store.TransactAsync(Transaction.Always(store.Queues.PrepareCancel("renewals", delayed)));
+
+        Assert.False(await store.Queues.CancelAsync("renewals", retried));
+        Assert.Equal(RaftKvError.LeaseNotFound, (await Assert.ThrowsAsync<RaftKvException>(() => running.CompleteAsync().AsTask())).Error);
+        Assert.Equal(0, await store.CountAsync(KeyRange.Prefix("renewals/")));
+    }
+
+    [Theory, MemberData(nameof(Kinds))]
+    public async Task An_operator_lists_pauses_and_retries_the_items_of_every_state(Home home)
+    {
+        Coordination.Queues queues = (await homes.OpenAsync(home)).Queues;
+        TakeOptions once = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = Homes.LeaseTime, AttemptsMax = 1 };
+        foreach (char letter in "abcde")
+            await queues.EnqueueAsync("operated", KeyRange.Bytes($"{letter}"));
+        for (int i = 0; i < 3; i++)
+            await (await queues.TakeAsync("operated", once))!.AbandonAsync(reason: "fatal");
+        await (await queues.TakeAsync("operated", Twice))!.AbandonAsync(Homes.LeaseTime * 6, "later");
+        await using QueueItem? hung = await queues.TakeAsync("operated", Twice);
+
+        QueueItemPage first = await queues.ListItemsAsync("operated", QueueItemState.Dead, limit: 2);
+        QueueItemPage last = await queues.ListItemsAsync("operated", QueueItemState.Dead, first.Next, limit: 2);
+        QueueItemInfo delayed = Assert.Single((await queues.ListItemsAsync("operated", QueueItemState.Delayed)).Items);
+        QueueItemInfo running = Assert.Single((await queues.ListItemsAsync("operated", QueueItemState.Running)).Items);
+        Assert.Equal(["a fatal", "b fatal", "c fatal"], first.Items.Concat(last.Items).Select(static item => $"{item.ValueText} {item.Reason}"));
+        Assert.Equal((null, "later", Homes.LeaseTime * 6), (last.Next, delayed.Reason, delayed.DueTime - delayed.Since));
+        Assert.True(running is { ValueText: "e", Attempts: 1, Replica.Length: > 0, Since: not null, IsOverdue: false });
+
+        Assert.True(await queues.PauseAsync("operated"));
+        foreach (QueueItemInfo item in (QueueItemInfo[])[first.Items[0], delayed, running])
+            Assert.True(await queues.RetryNowAsync("operated", item.Id));
+        Assert.Equal(2, await queues.RequeueDeadLettersAsync("operated"));
+        Assert.Null(await queues.TakeAsync("operated", Twice));
+        Assert.True(await queues.GetStatusAsync("operated") is { IsPaused: true, Ready: 5 });
+        await queues.ResumeAsync("operated");
+
+        QueueItem?[] taken = await Task.WhenAll(Enumerable.Range(0, 5).Select(_ => queues.TakeAsync("operated", Twice).AsTask()));
+        Assert.Equal("a1b1c1d2e1", string.Concat(taken.Select(static item => $"{item!.ValueText}{item.Attempt}")));
+        await Task.WhenAll(taken.Select(static item => item!.CompleteAsync().AsTask()));
     }
 
     [Fact]

@@ -1,9 +1,13 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using RaftKv.Coordination;
+using RaftKv.Hosting.Queues;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
 using RaftKv.Tests.Support;
@@ -69,12 +73,12 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         });
         await Until.True(() => started.Count == 2, "two items are in work");
 
-        // The host stops its services one by one, so the test stops this one to know that the shutdown has reached it.
-        Task stopped = host.Services.GetServices<Microsoft.Extensions.Hosting.IHostedService>().OfType<Hosting.Queues.QueueService>().Single()
-            .StopAsync(CancellationToken.None);
+        // The host has not stopped the service yet, as when its web server waits for an open stream.
+        host.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+        Task stopped = host.Services.GetServices<IHostedService>().OfType<QueueService>().Single().ExecuteTask!;
         Assert.False(stopped.IsCompleted);
         finish.SetResult();
-        await stopped;
+        await Until.True(() => stopped.IsCompleted || started.Count > 2, "the worker has stopped");
 
         Assert.Equal(["a", "b"], started.Order());
         QueueStatus status = await Store.Queues.GetStatusAsync("mails");
@@ -132,6 +136,86 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         Assert.Equal((2, 1), (seen["depth"], seen["ready"]));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_handler_that_times_out_fails_and_frees_its_slot(bool ignoresToken)
+    {
+        await EnqueueAsync("a", "b");
+        await using TestHost host = await StartAsync(
+            new() { ConcurrencyMax = 1, AttemptsMax = 1, Timeout = TimeSpan.FromMinutes(1), TimeToLive = Hour },
+            (_, cancel) => new TaskCompletionSource().Task.WaitAsync(ignoresToken ? CancellationToken.None : cancel));
+
+        await UntilDegradedAsync(host, "has dead letters (2)");
+
+        Assert.All(
+            await Store.Queues.ListDeadLettersAsync("mails").ToListAsync(),
+            static letter => Assert.Equal("TimeoutException: The handler did not finish within its Timeout of 00:01:00.", letter.Reason));
+    }
+
+    [Fact]
+    public async Task A_hung_handler_without_a_timeout_degrades_the_health_check()
+    {
+        string id = await Store.Queues.ScheduleAsync("mails", new Mail("a"), MailJson.Default.Mail);
+        TaskCompletionSource finish = new();
+        await using TestHost host = await StartAsync(new() { TimeToLive = Hour }, (_, _) => finish.Task);
+
+        await UntilDegradedAsync(host, $"Item {id} has run for");
+
+        QueueItemInfo running = Assert.Single((await Store.Queues.ListItemsAsync("mails", QueueItemState.Running)).Items);
+        Assert.Equal($"{Environment.MachineName}/{Environment.ProcessId}", running.Replica);
+        finish.SetResult();
+    }
+
+    [Fact]
+    public async Task A_trace_continues_from_every_kind_of_enqueue_into_each_attempt()
+    {
+        using ActivityListener listener = new()
+        {
+            ShouldListenTo = static source => source.Name == RaftKvTelemetry.ActivitySource,
+            Sample = static (ref span) =>
+                span.Name.EndsWith(" traced", StringComparison.Ordinal) ? ActivitySamplingResult.AllData : ActivitySamplingResult.None,
+        };
+        ActivitySource.AddActivityListener(listener);
+        ConcurrentQueue<(string Id, Activity Span)> attempts = new();
+        await using TestHost host = await StartAsync(store => store
+            .AddQueueHandler<Mail, Handler>("traced", MailJson.Default.Mail, new() { RetryDelay = TimeSpan.Zero, TimeToLive = Hour })
+            .Services.AddSingleton<Work>((mail, _) =>
+            {
+                attempts.Enqueue((mail.Id, Activity.Current!));
+                return mail.Attempt == 1 ? throw new IOException() : Task.CompletedTask;
+            }));
+        using Activity request = new Activity("request").Start();
+        byte[] value = "{}"u8.ToArray();
+
+        await Store.Queues.EnqueueAsync("traced", value);
+        await Store.TransactAsync(Transaction.Always(await Store.Queues.PrepareEnqueueAsync("traced", value)));
+        await Store.TransactAsync(transaction => Store.Queues.EnqueueAsync(transaction, "traced", value).AsTask());
+
+        await Until.True(() => attempts.Count == 6, "each item has had two attempts");
+        Assert.All(attempts, one => Assert.Equal(
+            ("process traced", ActivityKind.Consumer, request.TraceId, one.Span.ParentSpanId, one.Id),
+            (one.Span.DisplayName, one.Span.Kind, one.Span.TraceId, one.Span.Links.Single().Context.SpanId, one.Span.GetTagItem(QueueTraces.IdTag))));
+        // Tracing does not lower the number of items that fit in a transaction.
+        IEnumerable<int> many = Enumerable.Range(0, 128);
+        await Store.TransactAsync(
+            Transaction.Always(await Task.WhenAll(many.Select(_ => Store.Queues.PrepareEnqueueAsync("all traced", value).AsTask()))));
+        await Store.TransactAsync(
+            transaction => Task.WhenAll(many.Select(_ => Store.Queues.EnqueueAsync(transaction, "all traced", value).AsTask())));
+        Assert.Equal(256, (await Store.Queues.GetStatusAsync("all traced")).Depth);
+    }
+
+    [Fact]
+    public void A_unit_test_can_construct_a_delivery_and_inspect_its_writes()
+    {
+        QueueDelivery<Mail> delivery = new(new Mail("a")) { Attempt = 3, IsLastAttempt = true };
+        Operation put = Operation.Put("sent/a", "");
+
+        delivery.CommitOnCompletion(Transaction.Always(put));
+
+        Assert.Same(put, Assert.Single(delivery.CompletionTransaction.Success));
+    }
+
     [Fact]
     public void The_backoff_doubles_up_to_its_limit() => Assert.Equal(
         [1, 2, 4, 256, 300, 300],
@@ -145,7 +229,8 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
         [
             ("ConcurrencyMax is 0", new() { ConcurrencyMax = 0 }), ("AttemptsMax is 0", new() { AttemptsMax = 0 }),
             ("RetryDelay is", new() { RetryDelay = TimeSpan.MinValue }), ("RetryDelayMax is", new() { RetryDelay = TimeSpan.FromHours(1) }),
-            ("TimeToLive is", new() { TimeToLive = TimeSpan.Zero }), ("already has a handler", null),
+            ("TimeToLive is", new() { TimeToLive = TimeSpan.Zero }), ("Timeout is", new() { Timeout = TimeSpan.Zero }),
+            ("already has a handler", null),
         ];
 
         Assert.All(cases, one => Assert.Contains(
@@ -154,14 +239,23 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
             StringComparison.Ordinal));
     }
 
+    private Task UntilDegradedAsync(TestHost host, string text) => Until.True(
+        async () =>
+        {
+            _clock.Advance(Hour);
+            HealthReportEntry check = (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries["raftkv-queue-mails"];
+            return check.Status == HealthStatus.Degraded && check.Description!.Contains(text, StringComparison.Ordinal);
+        },
+        $"the health check reports '{text}'");
+
     private async Task EnqueueAsync(params string[] recipients)
     {
         foreach (string to in recipients)
             await Store.Queues.EnqueueAsync("mails", new Mail(to), MailJson.Default.Mail);
     }
 
-    private Task<TestHost> StartAsync(QueueHandlerOptions options, Work work) =>
-        StartAsync(store => store.AddQueueHandler<Mail, Handler>("mails", MailJson.Default.Mail, options).Services.AddSingleton(work));
+    private Task<TestHost> StartAsync(QueueHandlerOptions options, Work work) => StartAsync(
+        store => store.AddQueueHandler<Mail, Handler>("mails", MailJson.Default.Mail, options).Services.AddSingleton(work).AddHealthChecks());
 
     private async Task<TestHost> StartAsync(Action<RaftKvBuilder> add)
     {

@@ -23,6 +23,13 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
 
     public List<Item> Items { get; } = [];
 
+    /// <summary>Ranges of revisions during which the queue was paused.</summary>
+    public List<(long From, long To)> Pauses { get; } = [];
+
+    /// <summary>Whether a date means the same on all replicas. QueueDelayTests covers a minority of wrong clocks.</summary>
+    public bool AreClocksRight => app.Monitor is { JumpedClocks: 0, ClockRatesAgree: true }
+        && app.Cluster.Nodes.All(static node => node.Conditions.WallClockErrorMicros == 0);
+
     public Item Add(TimeSpan delay, int failures)
     {
         Items.Add(new Item(Items.Count, app.Now, delay, failures));
@@ -34,9 +41,11 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
     public void Deliver(QueueDelivery<int> delivery)
     {
         Item item = Items[delivery.Value];
-        app.Require(HasPassed(item.SentMicros, item.Delay), $"Item {item.Number} is delivered before its delay has passed.");
+        app.Require(delivery.Id == item.Id, $"Item {item.Number} has changed its ID.");
+        bool mayBeEarly = item.IsRetriedNow || (item.HasDate && !AreClocksRight);
+        app.Require(mayBeEarly || HasPassed(item.SentMicros, item.Delay), $"Item {item.Number} is delivered before its delay has passed.");
         // A reason proves that the previous attempt has given the item back, and has not merely lost it.
-        if (delivery.PreviousReason?.Split(' ')[^1] is { } text && long.TryParse(text, CultureInfo.InvariantCulture, out long failedAt))
+        if (!item.IsRetriedNow && long.TryParse(delivery.PreviousReason?.Split(' ')[^1], CultureInfo.InvariantCulture, out long failedAt))
             app.Require(HasPassed(failedAt, options.DelayAfter(delivery.Attempt - 1)), $"Item {item.Number} is retried during its backoff.");
         item.Attempts.Add(delivery.FencingToken, delivery.Attempt);
         app.Require(delivery.Attempt <= options.AttemptsMax, $"Item {item.Number} gets attempt {delivery.Attempt}.");
@@ -46,9 +55,10 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
 
     /// <summary>Whether only dead letters and parked items are left.</summary>
     public bool IsDrained(IReadOnlyList<KeyValue> stored) => Under(stored, Keys.Items.Text("")).All(pair =>
-        Find(pair.ValueText).Delay == Parked || Under(stored, Keys.DeadLetters.Text(Keys.Items.IdOf(pair))).Any());
+        (Find(pair.ValueText).Delay == Parked && Under(stored, Keys.Claims.Text(Keys.Items.IdOf(pair))).Any(IsFirstDelay))
+        || Under(stored, Keys.DeadLetters.Text(Keys.Items.IdOf(pair))).Any());
 
-    /// <summary>Every item that was enqueued must be completed once, or still be in the drained queue.</summary>
+    /// <summary>Every item that was enqueued must be completed once, be canceled, or still be in the drained queue.</summary>
     public void Check(IReadOnlyList<KeyValue> stored)
     {
         foreach (Item item in Items)
@@ -58,14 +68,19 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
             int left = Under(stored, Keys.Items.Text("")).Count(pair => pair.ValueText == $"{item.Number}");
             app.Require(isSent || !item.IsAcknowledged, $"The acknowledged transaction of item {item.Number} is lost.");
             app.Require(
-                completions + left == (isSent ? 1 : 0),
-                $"Item {item.Number} (enqueued: {isSent}) has {completions} completions, and is in the queue {left} times.");
+                !item.Attempts.Keys.Any(token => Pauses.Any(pause => token > pause.From && token <= pause.To)),
+                $"Item {item.Number} was taken while the queue was paused.");
+            app.Require(
+                completions + left == (isSent && !item.IsCanceled ? 1 : 0) || (item.OpenCancellations > 0 && completions + left == 0),
+                $"Item {item.Number} (enqueued: {isSent}, canceled: {item.IsCanceled}) has {completions} completions, and is queued {left} times.");
         }
         app.Require(!Under(stored, Keys.Attempts.Text("")).Any(), "An attempt record has outlived its item.");
     }
 
     private static IEnumerable<KeyValue> Under(IReadOnlyList<KeyValue> stored, string prefix) =>
         stored.Where(pair => pair.KeyText.StartsWith(prefix, StringComparison.Ordinal));
+
+    private static bool IsFirstDelay(KeyValue claim) => ClaimRecord.Read(claim) is var record && record.Until - record.Since == Parked;
 
     private bool HasPassed(long sinceMicros, TimeSpan delay) => app.Monitor is not { ClockRatesAgree: true, MeasuresDowntime: true }
         || app.Now - sinceMicros >= delay.TotalMicroseconds * (1 - ClusterMonitor.Drift);
@@ -81,6 +96,18 @@ internal sealed class QueueLedger(SimulatedApplication app, QueueHandlerOptions 
 
         public bool IsAcknowledged { get; set; }
 
+        public string? Id { get; set; }
+
+        public bool HasDate { get; set; }
+
+        /// <summary>How often an operator may have lowered the number of attempts.</summary>
         public int Requeues { get; set; }
+
+        public bool IsRetriedNow { get; set; }
+
+        public bool IsCanceled { get; set; }
+
+        /// <summary>The cancellations whose outcome is unknown.</summary>
+        public int OpenCancellations { get; set; }
     }
 }

@@ -13,11 +13,12 @@ namespace RaftKv.Simulator.Workloads;
 
 /// <summary>
 /// Every replica runs the production queue worker. Producers enqueue items together with other writes, some with a delay. Handlers take time and
-/// throw, and dead letters are requeued. <see cref="QueueLedger"/> has the checks.
+/// throw. An operator requeues, retries and cancels items, and pauses the queue. <see cref="QueueLedger"/> has the checks.
 /// </summary>
 internal sealed class QueueWorkload : FeatureWorkload
 {
     private static readonly JsonTypeInfo<int> Number = (JsonTypeInfo<int>)JsonSerializerOptions.Default.GetTypeInfo(typeof(int));
+    private static readonly KeyRange Paused = new QueueKeys(Queue).Paused;
 
     private readonly SimulatedApplication _app;
     private readonly SplittableRandom _random;
@@ -29,7 +30,7 @@ internal sealed class QueueWorkload : FeatureWorkload
         (_app, _random) = (app, app.Cluster.Random.Fork("queues"));
         _options = new QueueHandlerOptions
         {
-            ConcurrencyMax = 1 + _random.Next(2),
+            ConcurrencyMax = 1 + _random.Next(3),
             AttemptsMax = 1 + _random.Next(3),
             RetryDelay = TimeSpan.FromMilliseconds(_random.Chance(0.2) ? 0 : 300),
             TimeToLive = TimeSpan.FromSeconds(2),
@@ -44,6 +45,10 @@ internal sealed class QueueWorkload : FeatureWorkload
             plan.Add(Second, "park");
         plan.Repeat(6 + plan.Random.Next(14), "enqueue");
         plan.Repeat(plan.Random.Next(3), "requeue");
+        plan.Repeat(plan.Random.Next(2), "burst");
+        plan.Repeat(plan.Random.Next(2), "pause");
+        plan.Repeat(plan.Random.Next(3), "cancel");
+        plan.Repeat(plan.Random.Next(3), "retry");
     }
 
     public override void Start(Replica replica) => replica.Services.Add(
@@ -52,19 +57,28 @@ internal sealed class QueueWorkload : FeatureWorkload
 
     public override Task ActAsync(string[] words, Replica replica, SplittableRandom random) => words switch
     {
-        // Items that never become due fill the first page of claims, so that every search has to skip and bisect.
+        // Items that never become due fill the first page of claims, so that a new consumer has to read further pages.
         ["park"] => Task.WhenAll(Enumerable.Range(0, 20).Select(_ => EnqueueAsync(replica.Store, Parked, random))),
         ["enqueue"] => EnqueueAsync(replica.Store, TimeSpan.FromMilliseconds(random.Chance(0.3) ? 1 + random.Next(2000) : 0), random),
         ["requeue"] => RequeueAsync(replica.Store),
+        ["burst"] => Task.WhenAll(Enumerable.Range(0, 8).Select(_ => EnqueueAsync(replica.Store, TimeSpan.Zero, random))),
+        ["pause"] => PauseAsync(replica, random),
+        ["cancel"] => ChangeListedAsync(replica.Store, random, item => CancelAsync(replica.Store, item, inTransaction: random.Chance(0.5))),
+        ["retry"] => ChangeListedAsync(replica.Store, random, item => RetryNowAsync(replica.Store, item)),
         _ => throw Unknown(words),
     };
 
     public override async Task FinishAsync()
     {
+        // By wrong clocks, a date may be far away.
+        foreach (Item item in _ledger.Items.Where(item => item is { HasDate: true, Id: not null } && !_ledger.AreClocksRight).ToList())
+            await _app.RetryAsync(leader => CancelAsync(leader.Store, item, inTransaction: false));
         IReadOnlyList<KeyValue> stored;
         for (long end = _app.Now + (60 * Second); !_ledger.IsDrained(stored = await _app.ReadAsync(Queue));)
         {
             _app.Require(_app.Now < end, "The queue is not drained a minute after the last fault.");
+            if (stored.Any(static pair => Paused.Contains(pair.Key.Span)))
+                await _app.RetryAsync(static leader => leader.Store.Queues.ResumeAsync(Queue).AsTask());
             await _app.Workload.PauseAsync(Second / 2);
         }
         _ledger.Check(stored);
@@ -75,20 +89,56 @@ internal sealed class QueueWorkload : FeatureWorkload
         });
     }
 
+    private static async Task CancelAsync(KeyValueStore store, Item item, bool inTransaction)
+    {
+        item.OpenCancellations++;
+        bool isCanceled = inTransaction
+            ? await store.TransactAsync(transaction => store.Queues.CancelAsync(transaction, Queue, item.Id!).AsTask())
+            : await store.Queues.CancelAsync(Queue, item.Id!);
+        item.IsCanceled |= isCanceled;
+        item.OpenCancellations--;
+    }
+
+    private static async Task RetryNowAsync(KeyValueStore store, Item item)
+    {
+        (item.IsRetriedNow, item.Requeues) = (true, item.Requeues + 1);
+        await store.Queues.RetryNowAsync(Queue, item.Id!);
+    }
+
+    private async Task ChangeListedAsync(KeyValueStore store, SplittableRandom random, Func<Item, Task> change)
+    {
+        List<QueueItemInfo> listed = [];
+        foreach (QueueItemState state in Enum.GetValues<QueueItemState>())
+            listed.AddRange((await store.Queues.ListItemsAsync(Queue, state, limit: 2)).Items);
+        if (listed.Count > 0)
+            await change(_ledger.Find(listed[random.Next(listed.Count)].ValueText));
+    }
+
+    private async Task PauseAsync(Replica replica, SplittableRandom random)
+    {
+        await replica.Store.Queues.PauseAsync(Queue);
+        await replica.DelayAsync(1 + random.Next(2000));
+        if (await replica.Store.RangeAsync(Paused) is { Items: [var pause] } read)
+            _ledger.Pauses.Add((pause.CreateRevision, read.Revision));
+        await replica.Store.Queues.ResumeAsync(Queue);
+    }
+
     private async Task EnqueueAsync(KeyValueStore store, TimeSpan delay, SplittableRandom random)
     {
         Item item = _ledger.Add(delay, failures: random.Chance(0.5) ? 0 : random.Next(5));
+        item.HasDate = delay != Parked && random.Chance(delay > TimeSpan.Zero ? 0.4 : 0.05);
+        QueueDueTime due = item.HasDate ? store.Time.GetUtcNow() + delay : delay;
         if (random.Chance(0.5))
         {
-            Operation enqueue = await store.Queues.PrepareEnqueueAsync(Queue, item.Number, Number, delay);
+            (item.Id, Operation enqueue) = await store.Queues.PrepareScheduleAsync(Queue, item.Number, Number, due);
             await store.TransactAsync(Transaction.Always(enqueue, Operation.Put($"{Sent}{item.Number}/", "")));
         }
         else
         {
-            await store.TransactAsync(transaction =>
+            await store.TransactAsync(async transaction =>
             {
                 transaction.Put($"{Sent}{item.Number}/", "");
-                return store.Queues.EnqueueAsync(transaction, Queue, item.Number, Number, delay).AsTask();
+                item.Id = await store.Queues.ScheduleAsync(transaction, Queue, item.Number, Number, due);
             });
         }
         item.IsAcknowledged = true;

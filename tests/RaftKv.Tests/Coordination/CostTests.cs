@@ -20,8 +20,7 @@ public sealed class CostTests
         ["reused barrier"] = (7, 10),
         ["barrier for two groups"] = (3, 5),
         ["barrier for pairs"] = (3, 5),
-        // A consumer reads a page of items.
-        ["queue"] = (23, 6),
+        ["queue"] = (1, 6),
         ["service"] = (1, 4),
         ["counter"] = (0, 1),
         ["transaction"] = (1, 1),
@@ -40,6 +39,14 @@ public sealed class CostTests
                 Math.Round(keys) <= Bounds[primitive].Keys && Math.Round(requests) <= Bounds[primitive].Requests,
                 $"Each of {count} participants read {keys} keys and sent {requests} requests. The bounds are {Bounds[primitive]}.");
         }
+    }
+
+    [Fact, Long]
+    public void A_queue_item_costs_the_same_with_1000_processes()
+    {
+        (double keys, double requests) = Measure("queue", 1000, hasManyProcesses: true);
+
+        Assert.True(keys <= Bounds["queue"].Keys && Math.Round(requests) <= Bounds["queue"].Requests, $"{keys} keys and {requests} requests");
     }
 
     private static (double Keys, double Requests) Measure(string primitive, int count, bool hasManyProcesses)

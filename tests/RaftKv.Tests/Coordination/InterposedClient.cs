@@ -6,4 +6,6 @@ namespace RaftKv.Tests.Coordination;
 internal sealed class InterposedClient(KeyValueStore member) : Interposed(member), IRemoteStore
 {
     public TimeProvider Time { get; } = member.Time;
+
+    public bool IsPlainEtcd => false;
 }

@@ -65,7 +65,7 @@ public sealed class QueueTests
         await store.Queues.EnqueueAsync("jobs", "a"u8.ToArray());
         QueueItem dead = (await store.Queues.TakeAsync("jobs"))!;
         Task<QueueItem?> waiting = store.Queues.TakeAsync("jobs").AsTask();
-        await LockTests.UntilInLineAsync(member, "jobs/takers", 1);
+        await UntilWaitingAsync(member, 1);
         await member.SettleAsync();
         Assert.False(waiting.IsCompleted);
 
@@ -85,10 +85,10 @@ public sealed class QueueTests
         ManualTime time = new();
         WaitOptions patient = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
         Task<QueueItem?> frozen = new Coordinator(store, time).Queues.TakeAsync("jobs", patient).AsTask();
-        await LockTests.UntilInLineAsync(member, "jobs/takers", 1);
+        await UntilWaitingAsync(member, 1);
         using CancellationTokenSource givesUp = new();
         Task<QueueItem?> cancelled = store.Queues.TakeAsync("jobs", patient, givesUp.Token).AsTask();
-        await LockTests.UntilInLineAsync(member, "jobs/takers", 2);
+        await UntilWaitingAsync(member, 2);
 
         time.Advance(TimeSpan.FromHours(1));
         givesUp.Cancel();
@@ -100,7 +100,7 @@ public sealed class QueueTests
     });
 
     [Fact]
-    public void Idle_consumers_of_several_processes_stop_checking_and_write_nothing() => SimulatedMember.Run(async member =>
+    public void Idle_consumers_of_several_processes_send_no_requests() => SimulatedMember.Run(async member =>
     {
         InterposedClient store = new(member.Store);
         ManualTime time = new();
@@ -108,13 +108,12 @@ public sealed class QueueTests
         Coordinator[] processes = [new(store, time), new(store, time)];
         Task consumers = Task.WhenAll(
             Enumerable.Range(0, 2).Select(i => processes[i].Queues.TakeAsync("jobs", LockTests.TenMinutes, stop.Token).AsTask()));
-        await member.UntilAsync(() => store.Calls.Count(static call => call == "Watch") == 2, "both wait");
+        await UntilWaitingAsync(member, 2);
+        await member.SettleAsync();
         long revision = await member.Store.ReadBarrierAsync();
 
-        time.Advance(TakerEviction.Interval);
-        await member.UntilAsync(() => store.Calls.Count(static call => call == "Watch") == 3, "the second has checked the queue");
         int calls = store.Calls.Count;
-        time.Advance(20 * TakerEviction.Interval);
+        time.Advance(TimeSpan.FromSeconds(5));
 
         await member.SettleAsync();
         Assert.Equal((calls, revision), (store.Calls.Count, await member.Store.ReadBarrierAsync()));
@@ -136,4 +135,39 @@ public sealed class QueueTests
 
         Assert.Equal("Depth = 1, Ready = 1, DeadLetters = 0, OldestAge = 01:00:00", $"{await store.Queues.GetStatusAsync("jobs")}");
     }
+
+    [Fact]
+    public void Parallel_takes_without_a_wait_return_null_only_when_no_item_is_ready() => SimulatedMember.Run(3, null, async member =>
+    {
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => member.Store.Queues.EnqueueAsync("jobs", default).AsTask()));
+
+        foreach (int expected in (int[])[48, 48, 4, 0])
+        {
+            QueueItem?[] taken =
+                await Task.WhenAll(Enumerable.Range(0, 48).Select(i => member.Stores[i % 3].Queues.TakeAsync("jobs", NoWait).AsTask()));
+            Assert.Equal(expected, taken.OfType<QueueItem>().DistinctBy(static item => item.Id).Count());
+        }
+        foreach (KeyValueStore store in member.Stores)
+        {
+            await member.Store.Queues.EnqueueAsync("jobs", default);
+            Assert.NotNull(await store.Queues.TakeAsync("jobs", NoWait));
+        }
+    });
+
+    [Fact]
+    public void An_item_that_replaces_a_manually_deleted_delayed_item_is_delivered() => SimulatedMember.Run(async member =>
+    {
+        KeyValueStore store = member.Store;
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => store.Queues.EnqueueAsync("jobs", default, TimeSpan.FromDays(1)).AsTask()));
+        Task<QueueItem?> waiting = store.Queues.TakeAsync("jobs").AsTask();
+        await member.SettleAsync();
+        string deleted = (await store.RangeAsync(KeyRange.Prefix("jobs/items/"))).Items[50].KeyText;
+
+        await store.TransactAsync(Transaction.Always(Operation.Delete(deleted), await store.Queues.PrepareEnqueueAsync("jobs", "new"u8.ToArray())));
+
+        Assert.Equal("new", (await waiting)?.ValueText);
+    });
+
+    private static Task UntilWaitingAsync(SimulatedMember member, int processes) =>
+        member.UntilAsync(async () => await member.Store.CountAsync(new QueueKeys("jobs").Waiting.All) == processes, "the consumers wait");
 }

@@ -1,4 +1,5 @@
 using RaftKv.Commands;
+using RaftKv.Coordination;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
@@ -53,7 +54,8 @@ internal sealed class MissingLeases
                 + $"{string.Join(", ", kept.Take(NamedMax).Select(static id => $"{id:x}"))}{(kept.Count > NamedMax ? " and others" : "")}.";
     }
 
-    // The claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.
-    private bool IsHold(MvccWriteTransaction batch, long id) => _ofContenders.Contains(id)
-        && batch.KeysOfLease(id, default, int.MaxValue).All(key => ContenderKey.Is(key.Span, id) || batch.Get(key.Span) is { Value.IsEmpty: true });
+    // In earlier releases, the claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.
+    private bool IsHold(MvccWriteTransaction batch, long id) => batch.KeysOfLease(id, default, int.MaxValue).All(key => ContenderKey.Is(key.Span, id)
+        || (batch.Get(key.Span) is { Value: var value }
+            && (QueueKeys.IsHold(key.Span, value.Span) || (value.IsEmpty && _ofContenders.Contains(id)))));
 }

@@ -28,6 +28,7 @@ public sealed class OptimisticTransaction
     // reads.
     private readonly Dictionary<(string Range, bool KeysOnly), RangeResult> _prefetched = [];
     private readonly List<(KeyRange Keys, bool KeysOnly)> _missed = [];
+    private List<PutOperation>? _optional;
     private Task<long>? _revision;
     private bool _isOver;
 
@@ -143,6 +144,8 @@ public sealed class OptimisticTransaction
                 ? Operation.Put(KeyRange.Bytes(write.Key), value, options)
                 : Operation.Delete(write.Key))])
             .Else([.. _reads.Keys.Select(Operation.Get)]);
+        if (_writes.Count + _optional?.Count <= Transaction.OptionalWritesMax)
+            commit = commit.Then([.. _optional!.Where(put => !_writes.ContainsKey(System.Text.Encoding.UTF8.GetString(put.Key.Span)))]);
         try
         {
             if (await _store.TryCommitAsync(_ranges.Guard(commit), _cancellationToken).InPlace() is not { Succeeded: false } result)
@@ -255,6 +258,13 @@ public sealed class OptimisticTransaction
         if (!_reads.TryGetValue(key, out KeyValue? read) && (read = _ranges.Find(key)) is null && !_readBack.Contains(key))
             return null;
         return _writes.TryGetValue(key, out (byte[]? Value, PutOptions? Options) written) ? written.Options : PutOptions.KeepingLease(read?.Lease);
+    }
+
+    /// <summary>Adds a put that is omitted if the transaction is large, or writes the same key.</summary>
+    internal void WriteIfRoom(PutOperation put)
+    {
+        lock (_lock)
+            (_optional ??= []).Add(put);
     }
 
     private void RequireOpen()

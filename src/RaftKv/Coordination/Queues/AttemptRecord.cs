@@ -5,6 +5,9 @@ namespace RaftKv.Coordination;
 /// <summary>How often an item was delivered, and the reason for which the last consumer abandoned it, if any.</summary>
 internal readonly record struct AttemptRecord(int Count, string? Reason)
 {
+    /// <summary>The reason that is stored for an attempt that has ended without one.</summary>
+    public const string Unfinished = "The last attempt did not finish: its consumer crashed, was shut down or released the item.";
+
     private const int ReasonLengthMax = 500;
 
     /// <summary>Treats a missing record as never delivered. A damaged record is treated the same way, so that it does not block the queue.</summary>

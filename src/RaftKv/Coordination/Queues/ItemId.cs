@@ -13,7 +13,7 @@ internal static partial class ItemId
     private const int PositionLength = RevisionLength + 1 + 16;
 
     // The time is clamped to 14 digits, so that a wrong clock cannot produce an invalid ID.
-    private const long MillisMax = 99_999_999_999_999;
+    public const long MillisMax = 99_999_999_999_999;
 
     /// <summary>Whether a queue wrote this ID. Keys with any other ending belong to the application.</summary>
     public static bool IsValid(string id) => Pattern().IsMatch(id);

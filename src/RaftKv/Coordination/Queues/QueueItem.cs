@@ -8,16 +8,20 @@ namespace RaftKv.Coordination;
 /// <summary>A queue item that this consumer holds exclusively. If it is released or lost before completion, it is delivered again.</summary>
 public sealed class QueueItem : Hold
 {
+    private readonly QueueContext _context;
     private readonly QueueKeys _keys;
-    private readonly string _id;
+    private readonly AttemptRecord _before;
 
-    internal QueueItem(WaitEntry place, QueueKeys keys, KeyValue pair, AttemptRecord before, int? attemptsMax)
-        : base(place)
+    internal QueueItem(QueueContext context, QueueKeys keys, ClaimedItem claimed, ReadOnlyMemory<byte> value, int? attemptsMax)
+        : base(claimed.Claim)
     {
-        (_keys, _id, Value) = (keys, keys.Items.IdOf(pair), pair.Value);
-        (Attempt, PreviousReason) = (before.Next().Count, before.Reason);
+        (_context, _keys, _before, Id, Value) = (context, keys, claimed.Item.Attempts!.Value, claimed.Item.Id, value);
+        (Attempt, PreviousReason) = (_before.Next().Count, _before.Reason == AttemptRecord.Unfinished ? null : _before.Reason);
         IsLastAttempt = Attempt >= attemptsMax;
     }
+
+    /// <summary>Identifies the item within its queue. It stays the same in every attempt, and for a dead letter.</summary>
+    public string Id { get; }
 
     /// <summary>The value that was enqueued.</summary>
     public ReadOnlyMemory<byte> Value { get; }
@@ -33,6 +37,16 @@ public sealed class QueueItem : Hold
 
     /// <summary>The reason that the previous attempt passed to <see cref="AbandonAsync"/>, or null.</summary>
     public string? PreviousReason { get; }
+
+    /// <summary>Whether the previous attempt has ended without a result, and no handler has delayed the item for that yet.</summary>
+    internal bool FollowsUnfinishedAttempt => _before is { Count: > 0, Reason: null };
+
+    internal bool IsCompleted { get; private set; }
+
+    internal string? TraceContext { get; init; }
+
+    /// <summary>A write that is committed when the item is given back.</summary>
+    internal Operation? Note { get; set; }
 
     /// <summary>Marks the item as processed, and removes it from the queue.</summary>
     /// <param name="results">Operations that run in the same transaction as the removal, so that they take effect exactly once.</param>
@@ -61,14 +75,14 @@ public sealed class QueueItem : Hold
             throw new ArgumentException(
                 "The transaction has an Else branch, but a false condition writes nothing. Wrap it in Operation.Nested.", nameof(transaction));
         }
-        Operation[] removal = [_keys.Items.Delete(_id), _keys.Claims.Delete(_id), _keys.Attempts.Delete(_id)];
-        Transaction complete = Transaction.When(transaction.Compares).Then(removal).Then(transaction.Success);
-        bool freesSpace = complete.PutBytesMax < _keys.Items.Key(_id).Length + Value.Length;
-        return EndAsync(complete, freesSpace ? ReserveUse.Release : ReserveUse.Step, cancellationToken);
+        Operation[] removal = [_keys.Items.Delete(Id), _keys.Claims.Delete(Id), _keys.DeleteRecords(Id)];
+        Transaction complete = new(transaction.Compares, [.. removal, .. transaction.Success], []);
+        bool freesSpace = complete.PutBytesMax < _keys.Items.Key(Id).Length + Value.Length;
+        return EndAsync(complete, freesSpace ? ReserveUse.Release : ReserveUse.Step, completes: true, cancellationToken);
     }
 
     /// <summary>Gives the item back, so that it is delivered again after a delay. After its last attempt, it becomes a dead letter instead.</summary>
-    /// <param name="delay">The minimum time until the next delivery. It is counted like <see cref="PutOptions.TimeToLive"/>.</param>
+    /// <param name="delay">The minimum time until the next delivery.</param>
     /// <param name="reason">Why the attempt failed. The first 500 characters are kept for the next consumer or the dead letter.</param>
     /// <param name="cancellationToken">Cancels the wait. The item may still be given back.</param>
     /// <exception cref="InvalidRequestException">The delay is negative or longer than 100 years.</exception>
@@ -80,14 +94,25 @@ public sealed class QueueItem : Hold
     {
         QueueKeys.CheckDelay(delay);
         AttemptRecord record = new(Attempt, reason);
-        Operation[] writes = IsLastAttempt
-            ? _keys.DeadLetter(_id, record)
-            : [Operation.Put(_keys.Attempts.Key(_id), record.Write()), delay > TimeSpan.Zero ? _keys.Delay(_id, delay) : _keys.Claims.Delete(_id)];
-        await EndAsync(Transaction.Always(writes), ReserveUse.Step, cancellationToken).InPlace();
+        await (IsLastAttempt
+            ? EndAsync(Transaction.Always(_keys.DeadLetter(Id, record, _context.Now)), ReserveUse.Step, completes: false, cancellationToken)
+            : GiveBackAsync(record, delay, cancellationToken)).InPlace();
+    }
+
+    /// <summary>Gives back an item that was not processed, without counting the attempt.</summary>
+    internal async ValueTask ReturnAsync(TimeSpan delay = default, string? reason = null) =>
+        await GiveBackAsync(_before with { Reason = reason ?? _before.Reason }, delay, CancellationToken.None).InPlace();
+
+    private ValueTask<bool> GiveBackAsync(AttemptRecord record, TimeSpan delay, CancellationToken cancellationToken)
+    {
+        Transaction writes = Transaction.Always(
+            record == default ? _keys.Attempts.Delete(Id) : Operation.Put(_keys.Attempts.Key(Id), record.Write()),
+            delay > TimeSpan.Zero ? _keys.Delay(Id, _context.Now, delay) : _keys.Claims.Delete(Id));
+        return EndAsync(Note is null ? writes : writes.Then(Note), ReserveUse.Step, completes: false, cancellationToken);
     }
 
     // Commits a transaction that deletes the claim or detaches it from this consumer's lease.
-    private async ValueTask<bool> EndAsync(Transaction transaction, ReserveUse use, CancellationToken cancellationToken)
+    private async ValueTask<bool> EndAsync(Transaction transaction, ReserveUse use, bool completes, CancellationToken cancellationToken)
     {
         using ReserveScope reserve = new(use);
         KeyMonitor monitor = WaitEntry.Lease.Monitor!;
@@ -102,6 +127,7 @@ public sealed class QueueItem : Hold
                 await TransactAsync(Transaction.Always(), cancellationToken).InPlace();
                 return false;
             }
+            IsCompleted = completes;
             await WaitEntry.ForgetAsync().InPlace();
             return true;
         }

@@ -3,13 +3,25 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>The keys of one queue (docs/format.md). Each folder has at most one key for each item.</summary>
+/// <summary>The keys of one queue (docs/format.md).</summary>
 /// <remarks>
 /// An item is ready unless it has a claim. A claim has a consumer's lease while the item is being processed, a time to live while the item is
 /// delayed, and no expiry while the item is a dead letter. Consumers of earlier releases know only items and claims, and so respect all three states.
 /// </remarks>
 internal sealed class QueueKeys
 {
+    /// <summary>The prefix under which each queue has an empty key, so that operators can list queues. A queue's own keys may be anywhere.</summary>
+    public const string NameRoot = "raftkv/queues/";
+
+    /// <summary>The note that keeps an item from being delivered before the date in its ID, even if its claim has expired.</summary>
+    public const string DateNote = ".date";
+
+    /// <summary>The note with the producer's trace context.</summary>
+    public const string TraceNote = ".trace";
+
+    /// <summary>The note with the IDs of the handlers that cannot read an item.</summary>
+    public const string UnreadableNote = ".unreadable";
+
     private static readonly TimeSpan DelayMax = TimeSpan.FromDays(36_525);
 
     /// <exception cref="ArgumentException">The name is empty.</exception>
@@ -28,19 +40,39 @@ internal sealed class QueueKeys
     public Folder Claims { get; }
 
     /// <summary>The <see cref="AttemptRecord"/> of each item that was delivered and is not a dead letter.</summary>
+    /// <remarks>An item's notes are here too, under its ID and an ending. Earlier releases ignore them, and one range deletes them all.</remarks>
     public Folder Attempts { get; }
 
     /// <summary>The final <see cref="AttemptRecord"/> of each dead letter.</summary>
     public Folder DeadLetters { get; }
 
-    /// <summary>The keys whose changes can make an item ready.</summary>
-    public KeyRange ItemsAndClaims => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
+    /// <summary>A key for each replica that has a hosted handler, whether it is busy or not.</summary>
+    public Folder Handlers => field ??= new Folder($"{Name}/queue-consumers/handlers/");
 
-    /// <summary>The name of the wait queue of the consumers.</summary>
-    public string Takers => $"{Name}/takers";
+    /// <summary>A key for each process that waits for an item.</summary>
+    public Folder Waiting => field ??= new Folder($"{Name}/queue-consumers/waiting/");
 
-    /// <summary>Like <see cref="ItemsAndClaims"/>, but with the consumers' keys.</summary>
-    public KeyRange ItemsToTakers => KeyRange.Between(Items.All.Start, KeyRange.Prefix($"{Takers}/").End!.Value);
+    /// <summary>Both <see cref="Handlers"/> and <see cref="Waiting"/>.</summary>
+    public KeyRange Consumers => KeyRange.Prefix($"{Name}/queue-consumers/");
+
+    /// <summary>The key that exists while the queue is paused.</summary>
+    public KeyRange Paused => field ??= KeyRange.Single($"{Name}/queue-paused");
+
+    /// <summary>The items and the claims. The consumers' keys and the pause key sort between them, so one watch covers all.</summary>
+    public KeyRange Watched => KeyRange.Between(Items.All.Start, Claims.All.End!.Value);
+
+    /// <summary>The waiting consumers of earlier releases.</summary>
+    public KeyRange Takers => KeyRange.Prefix($"{Name}/takers/");
+
+    /// <summary>Whether a pair of any queue is held by a consumer, and so must expire if that consumer is gone.</summary>
+    public static bool IsHold(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
+        key.IndexOf("/queue-consumers/"u8) > 0 || (key.IndexOf("/taken/000"u8) > 0 && ClaimRecord.IsRunning(value));
+
+    /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
+    public static string OwnerOf(string name) =>
+        name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateNote or TraceNote or UnreadableNote && ItemId.IsValid(name[..dot])
+            ? name[..dot]
+            : name;
 
     public static void CheckDelay(TimeSpan delay)
     {
@@ -49,14 +81,25 @@ internal sealed class QueueKeys
     }
 
     /// <summary>Hides an item from all consumers until the delay has passed. This replaces a consumer's claim.</summary>
-    public Operation Delay(string id, TimeSpan delay) => Operation.Put(Claims.Key(id), default, new PutOptions { TimeToLive = delay });
+    public Operation Delay(string id, DateTimeOffset now, TimeSpan delay) =>
+        Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, now + delay).Write(), new PutOptions { TimeToLive = delay });
+
+    public Operation[] EndDelay(string id) => [Claims.Delete(id), Attempts.Delete(id + DateNote)];
 
     /// <summary>Makes an item a dead letter. Its value stays where it is, so this works for an item of any size.</summary>
-    public Operation[] DeadLetter(string id, AttemptRecord record) =>
-        [Operation.Put(Claims.Key(id), default), Operation.Put(DeadLetters.Key(id), record.Write()), Attempts.Delete(id)];
+    public Operation[] DeadLetter(string id, AttemptRecord record, DateTimeOffset now)
+    {
+        Operation claim = Operation.Put(Claims.Key(id), new ClaimRecord(QueueItemState.Dead, now).Write());
+        return [claim, Operation.Put(DeadLetters.Key(id), record.Write()), DeleteRecords(id)];
+    }
+
+    /// <summary>An item's attempt record and notes. The slash is the character after the dot.</summary>
+    public KeyRange Records(string id) => Attempts.Between(id, id + '/');
+
+    public Operation DeleteRecords(string id) => Operation.Delete(Records(id));
 
     /// <summary>Deletes every key of an item.</summary>
-    public Operation[] Remove(string id) => [Items.Delete(id), Claims.Delete(id), Attempts.Delete(id), DeadLetters.Delete(id)];
+    public Operation[] Remove(string id) => [Items.Delete(id), Claims.Delete(id), DeleteRecords(id), DeadLetters.Delete(id)];
 
     /// <summary>A key prefix that is followed by item IDs.</summary>
     /// <remarks>Key suffixes are decoded as Latin-1, which preserves the bytes and the order even of the application's own keys.</remarks>
@@ -70,7 +113,17 @@ internal sealed class QueueKeys
 
         public KeyRange All => Between(First, End);
 
-        public byte[] Key(string id) => [.. _prefix, .. Encoding.Latin1.GetBytes(id)];
+        public byte[] Key(string id)
+        {
+            byte[] key = new byte[_prefix.Length + id.Length];
+            _prefix.CopyTo(key, 0);
+            Encoding.Latin1.GetBytes(id, key.AsSpan(_prefix.Length));
+            return key;
+        }
+
+        /// <summary>Returns the ID in a key, or null if the key is not one that the queue has written to this folder.</summary>
+        public string? FindId(ReadOnlySpan<byte> key) =>
+            key.StartsWith(_prefix) && Encoding.Latin1.GetString(key[_prefix.Length..]) is var id && ItemId.IsValid(id) ? id : null;
 
         public string Text(string id) => prefix + id;
 

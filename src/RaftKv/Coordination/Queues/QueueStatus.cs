@@ -19,6 +19,9 @@ public sealed class QueueStatus
     /// <value>Zero if no item is ready, and null if an earlier release enqueued the item. It compares the producer's clock with this one.</value>
     public TimeSpan? OldestAge { get; }
 
+    /// <summary>Whether <see cref="Queues.PauseAsync"/> has stopped the deliveries.</summary>
+    public bool IsPaused { get; internal init; }
+
     /// <summary>Returns all four figures as text, for logs.</summary>
     public override string ToString() =>
         $"Depth = {Depth}, Ready = {Ready}, DeadLetters = {DeadLetters}, OldestAge = {OldestAge?.ToString() ?? "unknown"}";

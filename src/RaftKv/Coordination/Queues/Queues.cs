@@ -1,8 +1,7 @@
+using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using RaftKv.Calls;
-using RaftKv.Commands;
 using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
@@ -16,25 +15,13 @@ public sealed class Queues
 {
     private const int DeadLettersPerPage = 100;
 
-    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
-    private static readonly RangeOptions FirstKeys = new() { KeysOnly = true, Limit = 100 };
-
     private readonly IKeyValueStore _store;
-    private readonly TimeProvider _time;
-    private readonly LeasePool _leases;
-    private readonly Func<string, WaitQueue> _line;
-    private readonly ItemIdSource _ids;
-    private readonly ItemSearch _search;
-    private readonly TakerEviction _eviction;
+    private readonly QueueContext _context;
+    private readonly OldestReadySearch _search;
+    private readonly ConcurrentDictionary<string, QueueConsumer> _consumers = new();
 
-    // The clock for the items' due times. Their delays expire by the same clock.
-    private readonly TimeProvider _dueTime;
-
-    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases, Func<string, WaitQueue> line)
-    {
-        (_store, _time, _leases, _line, _ids, _search) = (store, time, leases, line, new ItemIdSource(store), new ItemSearch(store));
-        (_eviction, _dueTime) = (new TakerEviction(store, time, _search), StoreEnvironment.GivenLeaseTimeOf(store) ?? time);
-    }
+    internal Queues(IKeyValueStore store, TimeProvider time, LeasePool leases) =>
+        (_store, _context, _search) = (store, new QueueContext(store, time, leases), new OldestReadySearch(store));
 
     /// <summary>Adds an item to the end of a queue.</summary>
     /// <param name="name">The queue's name.</param>
@@ -47,20 +34,13 @@ public sealed class Queues
     /// <summary>Adds an item that is not delivered before a delay has passed.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="value">The item.</param>
-    /// <param name="delay">The minimum time until the first delivery. It is counted like <see cref="PutOptions.TimeToLive"/>.</param>
+    /// <param name="delay">The minimum time until the first delivery.</param>
     /// <param name="cancellationToken">Cancels the wait. The item may still be added.</param>
     /// <exception cref="InvalidRequestException">The delay is negative or longer than 100 years.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was added.</exception>
     [OverloadResolutionPriority(-1)]
-    public async ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, TimeSpan delay, CancellationToken cancellationToken = default)
-    {
-        QueueKeys keys = new(name);
-        string id = await NewIdAsync(keys, delay, cancellationToken).InPlace();
-        if (delay == TimeSpan.Zero)
-            await _store.PutAsync(keys.Items.Key(id), value, cancellationToken: cancellationToken).InPlace();
-        else
-            await _store.TryCommitAsync(Delayed(keys, id, value, delay), cancellationToken).InPlace();
-    }
+    public async ValueTask EnqueueAsync(string name, ReadOnlyMemory<byte> value, TimeSpan delay, CancellationToken cancellationToken = default) =>
+        await ScheduleAsync(name, value, delay, cancellationToken).InPlace();
 
     /// <summary>Adds an item as JSON.</summary>
     /// <param name="name">The queue's name.</param>
@@ -83,15 +63,8 @@ public sealed class Queues
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask EnqueueAsync(
         OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, TimeSpan delay = default,
-        CancellationToken cancellationToken = default)
-    {
-        ArgumentNullException.ThrowIfNull(transaction);
-        QueueKeys keys = new(name);
-        string id = await NewIdAsync(keys, delay, cancellationToken).InPlace();
-        transaction.Write(keys.Items.Text(id), value.ToArray(), options: null);
-        if (delay > TimeSpan.Zero)
-            transaction.Put(keys.Claims.Text(id), "", new PutOptions { TimeToLive = delay });
-    }
+        CancellationToken cancellationToken = default) =>
+        await ScheduleAsync(transaction, name, value, delay, cancellationToken).InPlace();
 
     /// <summary>Adds an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
     /// <param name="transaction">A transaction on the same store.</param>
@@ -114,12 +87,8 @@ public sealed class Queues
     /// <returns>An operation for one item, to be committed once. The item's position in the queue is determined by this call.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<Operation> PrepareEnqueueAsync(
-        string name, ReadOnlyMemory<byte> value, TimeSpan delay = default, CancellationToken cancellationToken = default)
-    {
-        QueueKeys keys = new(name);
-        string id = await NewIdAsync(keys, delay, cancellationToken).InPlace();
-        return delay == TimeSpan.Zero ? Operation.Put(keys.Items.Key(id), value) : Operation.Nested(Delayed(keys, id, value, delay));
-    }
+        string name, ReadOnlyMemory<byte> value, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
+        (await PrepareScheduleAsync(name, value, delay, cancellationToken).InPlace()).Operation;
 
     /// <summary>Creates an operation that adds an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
     /// <param name="name">The queue's name.</param>
@@ -133,51 +102,134 @@ public sealed class Queues
         string name, T value, JsonTypeInfo<T> type, TimeSpan delay = default, CancellationToken cancellationToken = default) =>
         PrepareEnqueueAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), delay, cancellationToken);
 
+    /// <summary>Adds an item that is due after a delay or at a date, and returns its ID.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="due">A delay or a date. Default null, for an item that is ready immediately.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="InvalidRequestException">The delay is negative, or the item is due in more than 100 years.</exception>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    public ValueTask<string> ScheduleAsync(
+        string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
+        Producer(name).SendAsync(value, due, cancellationToken);
+
+    /// <summary>Schedules an item as JSON.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="type">The JSON type information of the item.</param>
+    /// <param name="due">A delay or a date. Default null, for an item that is ready immediately.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    public ValueTask<string> ScheduleAsync<T>(
+        string name, T value, JsonTypeInfo<T> type, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
+        ScheduleAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), due, cancellationToken);
+
+    /// <summary>Schedules an item when an optimistic transaction commits. This never causes a conflict.</summary>
+    /// <param name="transaction">A transaction on the same store.</param>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="due">A delay or a date. Default null, for an item that is ready immediately.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<string> ScheduleAsync(
+        OptimisticTransaction transaction, string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null,
+        CancellationToken cancellationToken = default) =>
+        Producer(name).AddAsync(transaction, value, due, cancellationToken);
+
+    /// <summary>Schedules an item as JSON when an optimistic transaction commits. This never causes a conflict.</summary>
+    /// <param name="transaction">A transaction on the same store.</param>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="type">The JSON type information of the item.</param>
+    /// <param name="due">A delay or a date. Default null, for an item that is ready immediately.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The item's ID, with which you can cancel it.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<string> ScheduleAsync<T>(
+        OptimisticTransaction transaction, string name, T value, JsonTypeInfo<T> type, QueueDueTime? due = null,
+        CancellationToken cancellationToken = default) =>
+        ScheduleAsync(transaction, name, JsonSerializer.SerializeToUtf8Bytes(value, type), due, cancellationToken);
+
+    /// <summary>Creates an operation that schedules an item, for a <see cref="Transaction"/> with other writes.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="due">A delay or a date. Default null, for an item that is ready immediately.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The item's ID, and an operation to be committed once.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync(
+        string name, ReadOnlyMemory<byte> value, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
+        Producer(name).PrepareAsync(value, due, cancellationToken);
+
+    /// <summary>Creates an operation that schedules an item as JSON, for a <see cref="Transaction"/> with other writes.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="value">The item.</param>
+    /// <param name="type">The JSON type information of the item.</param>
+    /// <param name="due">A delay or a date. Default null, for an item that is ready immediately.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The item's ID, and an operation to be committed once.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<(string Id, Operation Operation)> PrepareScheduleAsync<T>(
+        string name, T value, JsonTypeInfo<T> type, QueueDueTime? due = null, CancellationToken cancellationToken = default) =>
+        PrepareScheduleAsync(name, JsonSerializer.SerializeToUtf8Bytes(value, type), due, cancellationToken);
+
+    /// <summary>Deletes an item in any state. A consumer that holds the item loses it, and cannot complete it.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="id">The item's ID.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
+    /// <returns>False if the queue has no such item, for example because it was completed.</returns>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    public ValueTask<bool> CancelAsync(string name, string id, CancellationToken cancellationToken = default) =>
+        Editor(name).CancelAsync(id, cancellationToken);
+
+    /// <summary>Deletes an item when an optimistic transaction commits. If the item is completed first, the transaction runs again.</summary>
+    /// <param name="transaction">A transaction on the same store.</param>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="id">The item's ID.</param>
+    /// <returns>False if the queue has no such item.</returns>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<bool> CancelAsync(OptimisticTransaction transaction, string name, string id) =>
+        Editor(name).CancelAsync(transaction, id);
+
+    /// <summary>Creates an operation that deletes an item, for a <see cref="Transaction"/> with other writes.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="id">The item's ID.</param>
+    /// <returns>A nested transaction, which succeeds if the item exists.</returns>
+    /// <exception cref="ArgumentException"><paramref name="id"/> is not the ID of a queue item.</exception>
+    public Operation PrepareCancel(string name, string id) =>
+        Editor(name).PrepareCancel(id);
+
     /// <summary>Takes the first item that is ready, and waits if there is none.</summary>
     /// <param name="name">The queue's name.</param>
     /// <param name="options">
     /// How long to wait, and how soon the item is redelivered if this consumer crashes. To limit the attempts, pass <see cref="TakeOptions"/>.
     /// </param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The item, or null if none was available within <see cref="WaitOptions.WaitTimeout"/>.</returns>
+    /// <returns>The item, or null if <see cref="WaitOptions.WaitTimeout"/> has passed, and no item is ready or the queue is paused.</returns>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     /// <exception cref="InvalidRequestException">An option is out of range.</exception>
     public async ValueTask<QueueItem?> TakeAsync(string name, WaitOptions? options = null, CancellationToken cancellationToken = default)
     {
-        QueueKeys keys = new(name);
+        ArgumentException.ThrowIfNullOrEmpty(name);
         WaitOptions how = options ?? WaitOptions.Default;
         int? attemptsMax = (how as TakeOptions)?.AttemptsMax;
         HoldRules.Check(how);
         HoldRules.CheckCount(attemptsMax ?? 1, nameof(TakeOptions.AttemptsMax));
-        WaitDeadline deadline = new(_time, how.WaitTimeout);
-        WaitQueue takers = _line(keys.Takers);
-        using ReserveScope reserve = new(ReserveUse.Step);
+        WaitDeadline deadline = new(_context.Time, how.WaitTimeout);
         while (true)
         {
-            // Only the first waiting consumer searches, so consumers do not compete for the same item.
-            if (await WaitUntilFirstAsync(keys, takers, how.TimeToLive, deadline, cancellationToken).InPlace() is not { } place)
-                return null;
-            bool isTaken = false;
-            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, place.Lease.Ended);
-            try
+            if (!_consumers.TryGetValue(name, out QueueConsumer? consumer))
             {
-                QueueItem? item = await new ItemTaker(keys, place, _leases, _ids, attemptsMax).TakeAsync(_search, deadline, either.Token).InPlace();
-                isTaken = item is not null;
-                if (isTaken)
-                    _eviction.Reset(keys);
-                if (isTaken || deadline.IsOver)
-                    return item;
+                if (!_consumers.TryAdd(name, consumer = CreateConsumer(name, policy: null)))
+                    continue;
+                _ = DispatchAsync(name, consumer);
             }
-            catch (OperationCanceledException) when (either.IsCancellationRequested)
-            {
-                // If the lease was lost, for example in a process pause, the consumer joins the wait queue again.
-                cancellationToken.ThrowIfCancellationRequested();
-            }
-            finally
-            {
-                if (!isTaken)
-                    await place.LeaveAsync().InPlace();
-            }
+            if (await consumer.TakeAsync(how, deadline, cancellationToken).InPlace() is (var item, IsClosed: false))
+                return item;
+            _consumers.TryRemove(new(name, consumer));
         }
     }
 
@@ -185,18 +237,47 @@ public sealed class Queues
     /// <param name="name">The queue's name.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
-    public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default)
+    public async ValueTask<QueueStatus> GetStatusAsync(string name, CancellationToken cancellationToken = default) =>
+        await Inspector(name).GetStatusAsync(_search, cancellationToken).InPlace();
+
+    /// <summary>Lists one page of the running, delayed or dead items, with their times and reasons.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="state">The state of the items to list.</param>
+    /// <param name="after">The previous page's <see cref="QueueItemPage.Next"/>, or null for the first page.</param>
+    /// <param name="limit">The most items on the page, from 1 to 1,000.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
+    public ValueTask<QueueItemPage> ListItemsAsync(
+        string name, QueueItemState state, string? after = null, int limit = 100, CancellationToken cancellationToken = default) =>
+        Inspector(name).ListAsync(state, after, limit, cancellationToken);
+
+    /// <summary>Stops the deliveries of a queue on all replicas. Running attempts continue, and producers can still add items.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
+    /// <returns>False if the queue has a consumer of release 0.3 or earlier, which ignores the pause. The other consumers still pause.</returns>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    public async ValueTask<bool> PauseAsync(string name, CancellationToken cancellationToken = default)
     {
-        QueueKeys keys = new(name);
-        QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.DeadLetters];
-        Operation[] reads = [.. folders.Select(static folder => Operation.Range(folder.All, FirstKeys))];
-        TransactionResult counted = await _store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
-        long[] counts = [.. folders.Zip(counted.Results, Count)];
-        (long items, long claims, long dead) = (counts[0], counts[1], counts[2]);
-        string? first = (await _search.FindAsync(keys, cancellationToken).InPlace()).Ready;
-        TimeSpan? age = first is null ? TimeSpan.Zero : _dueTime.GetUtcNow() - ItemId.DueTimeOf(first);
-        return new QueueStatus(Math.Max(0, items - dead), Math.Max(0, items - claims), dead, age < TimeSpan.Zero ? TimeSpan.Zero : age);
+        QueueActivity activity = await GetActivityAsync(name, cancellationToken).InPlace();
+        await Editor(name).SetPausedAsync(true, cancellationToken).InPlace();
+        return !activity.HasOlderConsumers;
     }
+
+    /// <summary>Resumes the deliveries of a paused queue.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    public ValueTask ResumeAsync(string name, CancellationToken cancellationToken = default) =>
+        Editor(name).SetPausedAsync(false, cancellationToken);
+
+    /// <summary>Makes a delayed, dead or running item ready. A running attempt is canceled, and is not counted.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="id">The item's ID.</param>
+    /// <param name="cancellationToken">Cancels the wait. The change may still be applied.</param>
+    /// <returns>False if the queue has no such item, or the item is already ready.</returns>
+    /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the change was applied.</exception>
+    public ValueTask<bool> RetryNowAsync(string name, string id, CancellationToken cancellationToken = default) =>
+        MakeReadyAsync(name, editor => editor.RetryNowAsync(id, cancellationToken));
 
     /// <summary>Lists a queue's dead letters in queue order. You can requeue or delete them while you enumerate.</summary>
     /// <param name="name">The queue's name.</param>
@@ -206,7 +287,7 @@ public sealed class Queues
         string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
     {
         QueueKeys keys = new(name);
-        // Ignore dead letters written after the first page. A requeued item may fail again and get a later ID, so the enumeration might never end.
+        // Later dead letters are ignored, so that the enumeration ends even while items keep failing.
         long start = 0;
         for (KeyRange? rest = keys.DeadLetters.All; rest is not null;)
         {
@@ -230,7 +311,7 @@ public sealed class Queues
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was requeued.</exception>
     public ValueTask<bool> RequeueDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        ChangeDeadLetterAsync(name, id, keys => [keys.DeadLetters.Delete(id), keys.Claims.Delete(id)], cancellationToken);
+        MakeReadyAsync(name, editor => editor.RequeueAsync(id, cancellationToken));
 
     /// <summary>Deletes a dead letter permanently.</summary>
     /// <param name="name">The queue's name.</param>
@@ -238,52 +319,40 @@ public sealed class Queues
     /// <param name="cancellationToken">Cancels the wait. The item may still be deleted.</param>
     /// <returns>False if the queue has no such dead letter.</returns>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the item was deleted.</exception>
-    public ValueTask<bool> DeleteDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
-        ChangeDeadLetterAsync(name, id, keys => keys.Remove(id), cancellationToken);
+    public async ValueTask<bool> DeleteDeadLetterAsync(string name, string id, CancellationToken cancellationToken = default) =>
+        await Editor(name).DeleteDeadLetterAsync(id, cancellationToken).InPlace();
 
-    private static Transaction Delayed(QueueKeys keys, string id, ReadOnlyMemory<byte> value, TimeSpan delay) =>
-        Transaction.Always(Operation.Put(keys.Items.Key(id), value), keys.Delay(id, delay));
+    /// <summary>Makes all dead letters ready again. Their next delivery is attempt 1.</summary>
+    /// <param name="name">The queue's name.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The number of requeued items.</returns>
+    /// <exception cref="RaftKvException">The call failed. Some items may have been requeued, and you can call it again.</exception>
+    public ValueTask<long> RequeueDeadLettersAsync(string name, CancellationToken cancellationToken = default) =>
+        MakeReadyAsync(name, editor => editor.RequeueAllAsync(cancellationToken));
 
-    // Subtracts the application's own keys that are on the first page. The count is therefore exact if the whole folder fits on that page.
-    private static long Count(QueueKeys.Folder folder, OperationResult read) =>
-        ((RangeResult)read).Count - ((RangeResult)read).Items.Count(pair => !ItemId.IsValid(folder.IdOf(pair)));
+    /// <summary>Describes a queue's consumers and running items. It reads the claims of all running, delayed and dead items.</summary>
+    internal ValueTask<QueueActivity> GetActivityAsync(string name, CancellationToken cancellationToken = default) =>
+        Inspector(name).GetActivityAsync(cancellationToken);
 
-    // Returns null if the time is up.
-    private async ValueTask<WaitEntry?> WaitUntilFirstAsync(
-        QueueKeys keys, WaitQueue takers, TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
+    /// <summary>Creates a consumer, whose dispatcher the caller must run.</summary>
+    internal QueueConsumer CreateConsumer(string name, HandlerPolicy? policy) => new(_context, new QueueKeys(name), policy);
+
+    private QueueProducer Producer(string name) => new(_context, new QueueKeys(name));
+
+    private QueueInspector Inspector(string name) => new(_context, new QueueKeys(name));
+
+    private QueueEditor Editor(string name) => new(_store, new QueueKeys(name));
+
+    private async Task DispatchAsync(string name, QueueConsumer consumer)
     {
-        _eviction.BeginWait(keys, takers);
-        try
-        {
-            while (true)
-            {
-                (WaitEntry? place, bool isBlockedLocally) =
-                    await takers.WaitAsync(WaitRule.Exclusive, default, timeToLive, deadline, cancellationToken).InPlace();
-                if (place is not null || isBlockedLocally || !await _eviction.TryEvictAsync(keys, takers, cancellationToken).InPlace())
-                    return place;
-            }
-        }
-        finally
-        {
-            _eviction.EndWait(keys);
-        }
+        await consumer.Dispatcher.RunAsync().InPlace();
+        _consumers.TryRemove(new(name, consumer));
     }
 
-    private async ValueTask<string> NewIdAsync(QueueKeys keys, TimeSpan delay, CancellationToken cancellationToken)
+    private async ValueTask<T> MakeReadyAsync<T>(string name, Func<QueueEditor, ValueTask<T>> change)
     {
-        QueueKeys.CheckDelay(delay);
-        RangeResult now = await _store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
-        return _ids.Next(now.Revision, _dueTime.GetUtcNow() + delay);
-    }
-
-    private async ValueTask<bool> ChangeDeadLetterAsync(
-        string name, string id, Func<QueueKeys, Operation[]> change, CancellationToken cancellationToken)
-    {
-        QueueKeys keys = new(name);
-        ArgumentNullException.ThrowIfNull(id);
-        if (!ItemId.IsValid(id))
-            return false;
-        Transaction transaction = Transaction.When(Compare.Version(keys.DeadLetters.Single(id)).NotEqual(0)).Then(change(keys));
-        return await _store.TryCommitAsync(transaction, cancellationToken).InPlace() is null or { Succeeded: true };
+        T result = await change(Editor(name)).InPlace();
+        _consumers.GetValueOrDefault(name)?.Dispatcher.Invalidate();
+        return result;
     }
 }

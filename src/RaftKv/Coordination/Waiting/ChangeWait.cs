@@ -33,9 +33,13 @@ internal static class ChangeWait
         }
         catch (ObjectDisposedException closed)
         {
-            throw new RaftKvException("The store was closed.", WriteOutcome.NotApplied, inner: closed) { Error = RaftKvError.Stopped };
+            throw Closed(closed);
         }
     }
+
+    /// <summary>Creates the exception for a wait whose watch has ended with its store.</summary>
+    public static RaftKvException Closed(ObjectDisposedException closed) =>
+        new("The store was closed.", WriteOutcome.NotApplied, inner: closed) { Error = RaftKvError.Stopped };
 
     /// <summary>Like <see cref="NextAsync"/>, for any change in one of several ranges.</summary>
     public static async ValueTask NextOfAnyAsync(IKeyValueStore store, KeyRange[] ranges, long seen, CancellationToken cancellationToken)

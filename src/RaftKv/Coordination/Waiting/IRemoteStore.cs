@@ -4,4 +4,7 @@ namespace RaftKv.Coordination;
 internal interface IRemoteStore
 {
     TimeProvider Time { get; }
+
+    /// <summary>Whether the server offers only etcd's API. This is known after the first write.</summary>
+    bool IsPlainEtcd { get; }
 }

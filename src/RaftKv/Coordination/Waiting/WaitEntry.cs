@@ -67,10 +67,6 @@ internal sealed class WaitEntry(IKeyValueStore store, LeasePool leases, HeldLeas
             this);
     }
 
-    /// <summary>Called when another transaction has deleted the key, and the lease stays in use for another key.</summary>
-    /// <remarks>The next consumer of a work queue needs no confirmation here, because its claim is conditional on its own key.</remarks>
-    public void GoOn() => Go(IsAlone ? Successor : null);
-
     /// <summary>Called when another transaction has deleted the key. Returns the lease to the pool.</summary>
     public async ValueTask ForgetAsync()
     {

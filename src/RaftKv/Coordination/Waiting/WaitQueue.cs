@@ -37,9 +37,6 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
     /// <summary>Whether a pair of <see cref="Keys"/> that was read with its value belongs to this wait queue.</summary>
     public bool IsOfLine(KeyValue pair) => IsDirectlyBelow(pair) && ContenderKey.Is(pair);
 
-    /// <summary>Whether a caller of this process maintains a key of this wait queue.</summary>
-    public bool IsLocal(KeyValue pair) => localWaiters.Find(pair) is not null;
-
     /// <summary>Selects the pairs that belong to this wait queue, even if they were read without values.</summary>
     public async ValueTask<List<KeyValue>> ContendersAsync(RangeResult found, CancellationToken cancellationToken)
     {
@@ -132,7 +129,7 @@ internal sealed class WaitQueue(IKeyValueStore store, LeasePool leases, LocalWai
             {
                 (WaitResult result, WaitEntry? place, KeyValue? blocker) = await EnterAndWaitAsync(lease, waiter, cancellationToken).InPlace();
                 if (result == WaitResult.TimedOut)
-                    return (null, IsLocal(blocker!));
+                    return (null, localWaiters.Find(blocker!) is not null);
                 isHeld = result == WaitResult.Acquired && place!.IsHeld;
                 if (isHeld)
                 {

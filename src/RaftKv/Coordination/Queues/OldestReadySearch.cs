@@ -3,12 +3,13 @@ using RaftKv.Transactions;
 
 namespace RaftKv.Coordination;
 
-/// <summary>Finds the first item of a queue that has no claim, without reading all claims.</summary>
+/// <summary>Finds the first ready item for a queue's status, without a watch and without reading all claims.</summary>
 /// <remarks>
 /// The store counts a range without returning its keys. A range of IDs with as many claims as items has no ready item, and is skipped. Any other
 /// range is bisected. The first split is at the furthest item that this process has found, so the next new item usually costs one request.
+/// A claim whose item was deleted manually distorts the counts until a consumer removes it. That affects only the reported age.
 /// </remarks>
-internal sealed class ItemSearch(IKeyValueStore store)
+internal sealed class OldestReadySearch(IKeyValueStore store)
 {
     private const int PageSize = 16;
 
@@ -20,16 +21,14 @@ internal sealed class ItemSearch(IKeyValueStore store)
     // Each queue's first split point. It affects only the speed, not the result. It is kept only for queues with at least a page of claims.
     private readonly ConcurrentDictionary<string, string> _splits = new();
 
-    public async ValueTask<Result> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
+    public async ValueTask<string?> FindAsync(QueueKeys keys, CancellationToken cancellationToken)
     {
         string? split = _splits.GetValueOrDefault(keys.Name);
         Page[] first = await ReadAsync(keys, Bounds(QueueKeys.Folder.First, split, QueueKeys.Folder.End), FirstKeys, cancellationToken).InPlace();
         Stack<Page> pages = new(Enumerable.Reverse(first));
-        List<string> orphans = [];
         string? ready = null;
         while (ready is null && pages.TryPop(out Page? page))
         {
-            orphans.AddRange(page.Orphans);
             ready = page.Ready;
             if (ready is not null || page.ReadUpTo is not { } last)
                 continue;
@@ -42,7 +41,7 @@ internal sealed class ItemSearch(IKeyValueStore store)
             _splits.TryRemove(keys.Name, out _);
         else if (string.CompareOrdinal(ready, split) > 0)
             _splits[keys.Name] = ready!;
-        return new Result(ready, first[0].Revision, orphans);
+        return ready;
     }
 
     private static string[] Bounds(string from, string? split, string end) => split is null ? [from, end] : [from, split, end];
@@ -60,7 +59,7 @@ internal sealed class ItemSearch(IKeyValueStore store)
     // Reads the beginning of each range between two bounds, all at one revision.
     private async ValueTask<Page[]> ReadAsync(QueueKeys keys, string[] bounds, RangeOptions options, CancellationToken cancellationToken)
     {
-        QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.Attempts];
+        QueueKeys.Folder[] folders = [keys.Items, keys.Claims];
         Operation[] reads = [.. bounds.Zip(bounds.Skip(1))
             .SelectMany(range => folders.Select(folder => Operation.Range(folder.Between(range.First, range.Second), options)))];
         TransactionResult found = await store.TransactAsync(Transaction.Always(reads), cancellationToken).InPlace();
@@ -69,25 +68,17 @@ internal sealed class ItemSearch(IKeyValueStore store)
 
     private static Page ToPage(QueueKeys keys, RangeResult[] read, string end, long revision)
     {
-        (RangeResult items, RangeResult claims, RangeResult attempts) = (read[0], read[1], read[2]);
+        (RangeResult items, RangeResult claims) = (read[0], read[1]);
         string[] itemIds = [.. items.Items.Select(keys.Items.IdOf)];
         string[] claimIds = [.. claims.Items.Select(keys.Claims.IdOf)];
         // Up to this ID, the page has every item and every claim.
         string? last = new[] { items.More ? itemIds[^1] : null, claims.More ? claimIds[^1] : null }.Min(StringComparer.Ordinal);
         bool isAllClaimed = items.Count == claims.Count && itemIds.SequenceEqual(claimIds);
-        return new Page(
-            itemIds.Except(claimIds).FirstOrDefault(IsDecided),
-            [.. claimIds.Concat(attempts.Items.Select(keys.Attempts.IdOf)).Except(itemIds).Where(IsDecided)],
-            isAllClaimed ? null : last, end, claims.Count, revision);
+        return new Page(itemIds.Except(claimIds).FirstOrDefault(IsDecided), isAllClaimed ? null : last, end, claims.Count, revision);
 
         bool IsDecided(string id) => (last is null || string.CompareOrdinal(id, last) <= 0) && ItemId.IsValid(id);
     }
 
-    /// <param name="Ready">The ID of the first ready item, or null if there is none.</param>
-    /// <param name="Revision">The search has seen every change up to this revision.</param>
-    /// <param name="Orphans">IDs that have a claim or an attempt record, but no item.</param>
-    internal sealed record Result(string? Ready, long Revision, IReadOnlyList<string> Orphans);
-
     // ReadUpTo is null if the rest of the range, up to End, need not be searched.
-    private sealed record Page(string? Ready, string[] Orphans, string? ReadUpTo, string End, long Claims, long Revision);
+    private sealed record Page(string? Ready, string? ReadUpTo, string End, long Claims, long Revision);
 }

@@ -1,0 +1,60 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using RaftKv.Coordination;
+
+namespace RaftKv.Hosting.Queues;
+
+/// <summary>Runs the handlers of one queue on this replica, enforces their timeout, and knows which of them are overdue.</summary>
+internal sealed class HandlerSupervisor(string queue, TimeSpan? timeout, TimeProvider clock, ILogger logger)
+{
+    /// <summary>How long a canceled handler may take to return. After that, it no longer counts toward the concurrency limit.</summary>
+    public static readonly TimeSpan CancellationGrace = TimeSpan.FromSeconds(5);
+
+    private readonly ConcurrentDictionary<QueueItem, long> _startedAt = new();
+
+    /// <summary>The attempts that have run for too long, oldest first.</summary>
+    public (string Id, TimeSpan Age)[] Overdue => [.. _startedAt.Select(one => (one.Key.Id, Age: clock.GetElapsedTime(one.Value)))
+        .Where(one => one.Age > (timeout ?? HandlerPolicy.OverdueAfter)).OrderByDescending(static one => one.Age)];
+
+    /// <exception cref="TimeoutException">The timeout has passed, or the handler has ignored its cancellation.</exception>
+    public async Task RunAsync(QueueItem item, Func<CancellationToken, Task> handle)
+    {
+        using CancellationTokenSource? late = timeout is { } limit ? new(limit, clock) : null;
+        using CancellationTokenSource? either = late is null ? null : CancellationTokenSource.CreateLinkedTokenSource(item.Lost);
+        _startedAt[item] = clock.GetTimestamp();
+        try
+        {
+            // With a timeout, the handler starts on another thread, so that the timeout also applies if the handler blocks.
+            Task running = either?.Token is { } token ? Task.Run(() => handle(token), CancellationToken.None) : handle(item.Lost);
+            if (!running.IsCompleted)
+                await WaitAsync(item, running, either, late?.Token ?? default).ConfigureAwait(false);
+            await running.ConfigureAwait(false);
+        }
+        catch (OperationCanceledException canceled) when (late?.IsCancellationRequested == true)
+        {
+            throw new TimeoutException($"The handler did not finish within its Timeout of {timeout}.", canceled);
+        }
+        finally
+        {
+            _startedAt.TryRemove(item, out _);
+        }
+    }
+
+    private async Task WaitAsync(QueueItem item, Task running, CancellationTokenSource? handler, CancellationToken late)
+    {
+        HeldLease lease = item.WaitEntry.Lease;
+        await running.WaitAsync(lease.Ended).WaitAsync(late).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // An expired lease says nothing about the handler, so the concurrency limit still applies to it.
+        if (!lease.Lives)
+            await running.WaitAsync(late).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (running.IsCompleted)
+            return;
+        _ = handler?.CancelAsync();
+        await running.WaitAsync(CancellationGrace, clock, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (running.IsCompleted)
+            return;
+        QueueLog.Detached(logger, item.Id, queue);
+        late.ThrowIfCancellationRequested();
+        throw new TimeoutException($"The handler did not return within {CancellationGrace} after its token was canceled.");
+    }
+}

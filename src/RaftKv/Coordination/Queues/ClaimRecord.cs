@@ -1,0 +1,33 @@
+using System.Globalization;
+using RaftKv.Commands;
+
+namespace RaftKv.Coordination;
+
+/// <summary>The value of a claim: why an item is not ready, and for how long. The claims of earlier releases are empty, and have no times.</summary>
+/// <param name="State">The item's state.</param>
+/// <param name="Since">When the item entered the state, by the writer's clock.</param>
+/// <param name="Until">When a delayed item is due, or when a running attempt is overdue.</param>
+/// <param name="Detail">The replica that runs the item, or <see cref="ForDate"/>.</param>
+internal readonly record struct ClaimRecord(QueueItemState State, DateTimeOffset? Since, DateTimeOffset? Until = null, string? Detail = null)
+{
+    /// <summary>Marks a delay for which the producer has given a date instead of a duration.</summary>
+    public const string ForDate = "date";
+
+    private static readonly string[] States = ["running", "delayed", "dead"];
+
+    public static ClaimRecord Read(KeyValue claim) =>
+        claim.ValueText.Split(' ', 4) is [var word, var since, var until, var detail] && Array.IndexOf(States, word) is >= 0 and var state
+            ? new((QueueItemState)state, ReadTime(since), ReadTime(until), detail)
+            : new(claim.Lease == 0 ? QueueItemState.Dead : ExpiryLeaseIds.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
+                Since: null);
+
+    public static bool IsRunning(ReadOnlySpan<byte> value) => value.StartsWith("running "u8);
+
+    public static DateTimeOffset? ReadTime(string millis) =>
+        long.TryParse(millis, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number <= ItemId.MillisMax
+            ? DateTimeOffset.FromUnixTimeMilliseconds(number)
+            : null;
+
+    public byte[] Write() => KeyRange.Bytes(string.Create(
+        CultureInfo.InvariantCulture, $"{States[(int)State]} {Since?.ToUnixTimeMilliseconds()} {Until?.ToUnixTimeMilliseconds()} {Detail}"));
+}

@@ -1,0 +1,25 @@
+namespace RaftKv.Coordination;
+
+/// <summary>An item that waits for its due time.</summary>
+/// <param name="Id">The item's ID.</param>
+/// <param name="Due">The due time.</param>
+/// <param name="Duration">The length of the delay, or null if the producer has given a date.</param>
+/// <param name="ClaimRevision">The revision of the claim that hides the item, or 0 if that claim has expired.</param>
+/// <param name="Lease">The claim's lease.</param>
+internal sealed record DelayedItem(string Id, DateTimeOffset Due, TimeSpan? Duration = null, long ClaimRevision = 0, long Lease = 0)
+{
+    // The claim of a short delay expires within this time, which saves comparing the clocks.
+    private static readonly TimeSpan ExpiryWait = TimeSpan.FromSeconds(1);
+
+    public static Comparer<DelayedItem> Order { get; } = Comparer<DelayedItem>.Create(
+        static (one, other) => one.CheckAt == other.CheckAt ? string.CompareOrdinal(one.Id, other.Id) : one.CheckAt.CompareTo(other.CheckAt));
+
+    /// <summary>When this process checks whether the item is due, by its own clock.</summary>
+    public DateTimeOffset CheckAt { get; init; } = Duration is null ? Due : Due + ExpiryWait;
+
+    /// <summary>Returns null unless the claim is a delay with a due time.</summary>
+    public static DelayedItem? Of(string id, KeyValue claim) =>
+        !ClaimRecord.IsRunning(claim.Value.Span) && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
+            ? new(id, due, record.Detail == ClaimRecord.ForDate ? null : due - record.Since, claim.ModRevision, claim.Lease)
+            : null;
+}

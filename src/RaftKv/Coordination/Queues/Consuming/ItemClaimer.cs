@@ -1,0 +1,159 @@
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Claims one item for each of several consumers in one transaction. Only the dispatcher's loop uses it.</summary>
+/// <remarks>
+/// Other processes compete for the same items. So each of n consumers has alternatives: if item i is taken, the transaction tries i + n, and so on.
+/// The consumers thereby get the first items that are still ready, without another round trip.
+/// </remarks>
+internal sealed class ItemClaimer(QueueContext context, QueueKeys keys, QueueView view, HandlerPolicy? policy)
+{
+    private const int DepthMax = 8;
+
+    // Leases without a key, which are kept while consumers wait, so that a new item needs no grant.
+    private readonly List<HeldLease> _leases = [];
+    private readonly string _replica = policy?.Replica ?? (StoreEnvironment.MemberOf(context.Store) is { } member
+        ? $"member {member.Status.NodeId.Value}"
+        : $"{Environment.MachineName}/{Environment.ProcessId}");
+
+    private bool _needsNewLeases;
+
+    /// <summary>How many items each consumer should try. It follows the competition that the last transactions have met.</summary>
+    public int Depth { get; private set; } = 1;
+
+    /// <summary>Whether the last transaction has lost every item to other processes, although it had the most alternatives.</summary>
+    public bool IsCrowded { get; private set; }
+
+    public async ValueTask ReserveLeasesAsync(int count, TimeSpan timeToLive)
+    {
+        if (_leases.Exists(lease => lease.TimeToLive != timeToLive || !lease.Lives || lease.Ended.IsCancellationRequested))
+            ReturnLeases();
+        if (_leases.Count < count)
+            await Task.WhenAll(Enumerable.Range(0, count - _leases.Count).Select(_ => AddLeaseAsync(timeToLive))).InPlace();
+    }
+
+    public void ReturnLeases()
+    {
+        foreach (HeldLease lease in _leases)
+            _ = lease.Ended.IsCancellationRequested ? context.Leases.GiveUpAsync(lease).AsTask() : context.Leases.GiveBackAsync(lease).AsTask();
+        _leases.Clear();
+    }
+
+    /// <summary>Makes an item a dead letter, because a consumer has lost it in its last attempt.</summary>
+    public async ValueTask DeadLetterAsync(ReadyItem item)
+    {
+        AttemptRecord record = new(item.Attempts!.Value.Count, item.Attempts.Value.Reason ?? AttemptRecord.Unfinished);
+        Transaction change = new(WhenReady(item), keys.DeadLetter(item.Id, record, context.Now), []);
+        if (await context.Store.TryCommitAsync(change).InPlace() is null or { Succeeded: true })
+            policy?.DeadLettered(item.Id, record);
+        view.Index.Set(new ReadyItem(item.Id, Attempts: null));
+    }
+
+    /// <param name="items">The items to try, at least one for each consumer.</param>
+    /// <param name="count">The number of consumers. Their leases must have been reserved.</param>
+    /// <param name="leaving">A key that is deleted if the last consumer gets an item.</param>
+    /// <returns>The claims in queue order, or null if the queue is paused.</returns>
+    public async ValueTask<List<ClaimedItem>?> ClaimAsync(List<ReadyItem> items, int count, ConsumerKey? leaving)
+    {
+        DateTimeOffset now = context.Now;
+        byte[] value = new ClaimRecord(QueueItemState.Running, now, now + (policy?.Timeout ?? HandlerPolicy.OverdueAfter), _replica).Write();
+        Operation[] chains = new Operation[count];
+        for (int i = 0; i < count; i++)
+            chains[i] = Try(i, new PutOptions { Lease = _leases[i].Id }, i == count - 1 && leaving is not null ? [leaving.Deletion] : []);
+        (int Index, long Revision)[] outcomes;
+        try
+        {
+            // The transaction cannot be canceled, because that could count an attempt that nobody makes.
+            Transaction claim = new([Compare.Version(keys.Paused).Equal(0)], chains, []);
+            TransactionResult? result = await context.Store.TryCommitAsync(claim).InPlace();
+            if (result is { Succeeded: false })
+                return null;
+            outcomes = result is null ? await ReadOutcomesAsync(items, count).InPlace() : OutcomesOf(result, count);
+        }
+        catch (Exception failed) when (failed is not (InvalidRequestException or RaftKvException { Error: RaftKvError.NoSpace }))
+        {
+            // Revoking the leases releases the items, even if the transaction is applied later.
+            Task revoked = Task.WhenAll(_leases.Select(lease => context.Leases.GiveUpAsync(lease).AsTask()));
+            _leases.Clear();
+            await revoked.InPlace();
+            _needsNewLeases = true;
+            if (failed is RaftKvException { Error: RaftKvError.LeaseNotFound })
+                return [];
+            throw;
+        }
+        if (leaving is not null && outcomes[^1].Index < items.Count)
+            _ = leaving.ForgetAsync().AsTask();
+        return Collect(items, outcomes);
+
+        // The attempt is counted together with the claim, so it counts even if the consumer crashes.
+        Operation Try(int index, PutOptions lease, Operation[] also)
+        {
+            (string id, AttemptRecord before) = (items[index].Id, items[index].Attempts!.Value);
+            Operation[] take =
+                [Operation.Put(keys.Claims.Key(id), value, lease), Operation.Put(keys.Attempts.Key(id), before.Next().Write()), .. also];
+            return Operation.Nested(new(WhenReady(items[index]), take, index + count < items.Count ? [Try(index + count, lease, also)] : []));
+        }
+    }
+
+    // For each consumer, the index of its item. The index is past the last item if the consumer has got none.
+    private static (int Index, long Revision)[] OutcomesOf(TransactionResult result, int count) => [.. result.Results.Select((chain, index) =>
+    {
+        for (OperationResult? tried = chain; tried is TransactionResult { Succeeded: false } lost; tried = lost.Results.SingleOrDefault())
+            index += count;
+        return (index, result.Revision);
+    })];
+
+    // After a lost response, the leases show which claims belong to this process.
+    private async ValueTask<(int Index, long Revision)[]> ReadOutcomesAsync(List<ReadyItem> items, int count)
+    {
+        KeyValue?[] claims = await Task.WhenAll(items.Select(item => context.Store.GetAsync(keys.Claims.Key(item.Id)).AsTask())).InPlace();
+        view.Reset();
+        return [.. _leases.Take(count).Select(lease => Array.FindIndex(claims, claim => claim?.Lease == lease.Id))
+            .Select(index => index < 0 ? (items.Count, 0) : (index, claims[index]!.CreateRevision))];
+    }
+
+    private List<ClaimedItem> Collect(List<ReadyItem> items, (int Index, long Revision)[] outcomes)
+    {
+        (int count, int needed) = (outcomes.Length, 1);
+        List<ClaimedItem> claimed = new(count);
+        for (int i = count - 1; i >= 0; i--)
+        {
+            (int index, long revision) = outcomes[i];
+            for (int lost = i; lost < Math.Min(index, items.Count); lost += count)
+                Drop(items[lost]);
+            needed = Math.Max(needed, index < items.Count ? (index / count) + 1 : 2 * (index / count));
+            if (index >= items.Count)
+                continue;
+            view.Index.Remove(items[index].Id);
+            claimed.Add(new(items[index], new WaitEntry(context.Store, context.Leases, _leases[i], keys.Claims.Key(items[index].Id), revision)));
+            _leases.RemoveAt(i);
+        }
+        (IsCrowded, _needsNewLeases) = (claimed.Count == 0 && Depth == DepthMax, false);
+        Depth = Math.Min(DepthMax, Math.Max(needed, Depth - 1));
+        claimed.Sort(static (one, other) => ReadyItem.Order.Compare(one.Item, other.Item));
+        return claimed;
+    }
+
+    // The watch does not cover attempt records. So an item that has one is read again, in case only that record has changed.
+    private void Drop(ReadyItem item)
+    {
+        view.Index.Remove(item.Id);
+        if (item.RecordRevision != 0)
+            view.Index.Set(new ReadyItem(item.Id, Attempts: null));
+    }
+
+    private Compare[] WhenReady(ReadyItem item) =>
+    [
+        Compare.Version(keys.Claims.Single(item.Id)).Equal(0),
+        Compare.Version(keys.Items.Single(item.Id)).NotEqual(0),
+        Compare.ModRevision(keys.Attempts.Single(item.Id)).Equal(item.RecordRevision),
+    ];
+
+    private async Task AddLeaseAsync(TimeSpan timeToLive)
+    {
+        HeldLease lease = await context.Leases.TakeAsync(timeToLive, _needsNewLeases, CancellationToken.None).InPlace();
+        lock (_leases)
+            _leases.Add(lease);
+    }
+}

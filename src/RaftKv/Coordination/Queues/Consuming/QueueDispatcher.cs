@@ -1,0 +1,240 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Numerics;
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Node.Telemetry;
+using static RaftKv.Coordination.WaitingConsumers;
+
+namespace RaftKv.Coordination;
+
+/// <summary>The loop that claims a queue's items for the waiting consumers of one process (docs/internals/queues.md).</summary>
+[SuppressMessage("Design", "CA1001", Justification = "The loop disposes of the view when it ends.")]
+internal sealed class QueueDispatcher
+{
+    private const int BatchMax = 32;
+    private const int IdleLeasesMax = 4;
+
+    // This many of the waiting processes race for the first item. So one or two crashed processes delay nothing.
+    private const int RacersMax = 3;
+
+    private static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(125);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
+
+    // How long the view is kept without consumers, so that a consumer that polls does not read all delayed items each time.
+    private static readonly TimeSpan IdleTime = TimeSpan.FromMinutes(2);
+
+    private readonly QueueContext _context;
+    private readonly QueueKeys _keys;
+    private readonly HandlerPolicy? _policy;
+    private readonly WakeSignal _signal;
+    private readonly QueueView _view;
+    private readonly ItemClaimer _claimer;
+    private readonly DelayMonitor _delays;
+    private readonly ConsumerKey _waiting;
+    private readonly ConsumerKey _handler;
+    private int _batchMax = BatchMax;
+    private long _usedAt;
+    private (string? Id, long Since) _firstReady;
+    private bool _isStale;
+    private volatile bool _isStopping;
+
+    /// <param name="context">The store.</param>
+    /// <param name="keys">The queue.</param>
+    /// <param name="policy">A hosted handler's policy, with which the loop runs until it is stopped. Otherwise the loop ends when idle.</param>
+    public QueueDispatcher(QueueContext context, QueueKeys keys, HandlerPolicy? policy)
+    {
+        (_context, _keys, _policy, _usedAt) = (context, keys, policy, context.Time.GetTimestamp());
+        _signal = new WakeSignal(context.Store, context.Time);
+        _view = new QueueView(context.Store, keys, _signal.Set);
+        _claimer = new ItemClaimer(context, keys, _view, policy);
+        _waiting = new ConsumerKey(context, keys.Waiting, hasClock: policy is null, _signal.Set);
+        _handler = new ConsumerKey(context, keys.Handlers, hasClock: true, _signal.Set);
+        _delays = new DelayMonitor(context, keys, _view, policy is null ? _waiting : _handler);
+        Consumers = new WaitingConsumers(context.Store, _signal.Set);
+    }
+
+    public WaitingConsumers Consumers { get; }
+
+    /// <summary>The ID under which a hosted handler is registered.</summary>
+    public string HandlerId => _handler.Id;
+
+    /// <summary>Called when this process has made an item ready, so that its next claim does not pass over that item.</summary>
+    public void Invalidate() => Volatile.Write(ref _isStale, true);
+
+    public void Wake() => _signal.Set();
+
+    /// <summary>Ends the loop as soon as no consumer waits.</summary>
+    public void Stop()
+    {
+        _isStopping = true;
+        _signal.Set();
+    }
+
+    /// <summary>Runs the loop. It does not fail, because it passes every failure to the waiting consumers.</summary>
+    public async Task RunAsync()
+    {
+        BackgroundTrace.Suppress();
+        using ReserveScope reserve = new(ReserveUse.Step);
+        while (!((_isStopping || (_policy is null && _context.Time.GetElapsedTime(_usedAt) >= IdleTime)) && Consumers.TryClose()))
+        {
+            TimeSpan? pause = TimeSpan.Zero;
+            try
+            {
+                pause = await StepAsync().InPlace();
+            }
+            catch (InvalidRequestException large)
+                when (large.Error is RequestError.TooManyOperations or RequestError.RequestTooLarge && _batchMax > 1)
+            {
+                // The store has lower limits than the defaults.
+                _batchMax /= 2;
+            }
+            catch (Exception failure)
+            {
+                Consumers.FailAll(failure);
+                // Without a consumer or a view, there is nothing to keep. This also ends the loop of a store that was closed.
+                if (_policy is null && _view.Revision == 0 && Consumers.TryClose())
+                    break;
+                await PauseAfterFailureAsync().InPlace();
+            }
+            if (pause != TimeSpan.Zero)
+                await _signal.WaitAsync(pause).InPlace();
+        }
+        _view.Dispose();
+        _claimer.ReturnLeases();
+        await Task.WhenAll(_waiting.RevokeAsync().AsTask(), _handler.RevokeAsync().AsTask()).InPlace();
+    }
+
+    private static TimeSpan? Earlier(TimeSpan? one, TimeSpan? other) => one is null || other < one ? other : one;
+
+    // Only a new consumer ends the pause early, because the failure itself may have set the signal.
+    private async ValueTask PauseAfterFailureAsync()
+    {
+        for (WaitDeadline pause = new(_context.Time, RetryInterval); !_isStopping && Consumers.Count == 0 && pause.Left is { Ticks: > 0 } left;)
+            await _signal.WaitAsync(left).InPlace();
+    }
+
+    // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
+    private async ValueTask<TimeSpan?> StepAsync()
+    {
+        _view.Update(_waiting);
+        List<Consumer> batch = Consumers.First(_batchMax);
+        Consumer[] expired = Consumers.Expired;
+        if (batch.Count == 0)
+        {
+            _claimer.ReturnLeases();
+            await _waiting.DeleteAsync().InPlace();
+            if (_policy is null)
+                return IdleTime;
+        }
+        _usedAt = _context.Time.GetTimestamp();
+        TimeSpan timeToLive = _policy?.Options.TimeToLive ?? batch[0].Terms.TimeToLive;
+        TimeSpan? nextSkipEnd = _policy?.ExpireSkips();
+        if (Interlocked.Exchange(ref _isStale, false))
+            await CatchUpAsync(timeToLive).InPlace();
+        (List<ReadyItem> items, TimeSpan? stallEnd) = await SelectAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
+        if (_policy is not null && !_handler.Exists)
+            await _handler.WriteAsync(timeToLive, _view.Revision).InPlace();
+        bool hasEndedDelays = await _delays.EndDueAsync(timeToLive, _batchMax, isUrgent: expired.Length > 0).InPlace();
+        if (hasEndedDelays)
+            (items, stallEnd) = await SelectAsync(batch.Count, mayDefer: expired.Length == 0).InPlace();
+
+        if (batch.Count > 0 && items.Count > 0)
+            await ClaimAsync(batch, items).InPlace();
+        else if (hasEndedDelays)
+            return TimeSpan.Zero;
+        else if (expired.Length > 0)
+            await ExpireAsync(expired, timeToLive).InPlace();
+        else if (batch.Count > 0 && !_waiting.Exists)
+            await _waiting.WriteAsync(timeToLive, _view.Revision).InPlace();
+        else
+        {
+            await _claimer.ReserveLeasesAsync(Math.Min(batch.Count, IdleLeasesMax), timeToLive).InPlace();
+            return Earlier(Earlier(nextSkipEnd, stallEnd), _delays.NextCheck);
+        }
+        return TimeSpan.Zero;
+    }
+
+    // A process leaves one item to each process that has waited longer, so that a new item does not cost a transaction in every process. If the first
+    // item stays ready, those processes may have crashed. Each further StallTime then doubles the number of processes that try that item.
+    private async ValueTask<(List<ReadyItem> Items, TimeSpan? StallEnd)> SelectAsync(int consumers, bool mayDefer)
+    {
+        int ahead = mayDefer && _waiting.Exists && _waiting.Rank >= RacersMax ? (int)_waiting.Rank : 0;
+        int count = Math.Max(1, consumers * Math.Min(_claimer.Depth, _batchMax));
+        List<ReadyItem> items = await _view.FindAsync(ahead + count, _batchMax, _policy is null ? null : _policy.Accepts).InPlace();
+        if (_view.IsPaused || items.Count == 0)
+            return ([], null);
+        if (_policy is not null && items.Find(HandlerPolicy.IsSuspect) is { } suspect)
+            items.RemoveAll(item => item != suspect && HandlerPolicy.IsSuspect(item));
+        if (ahead == 0)
+            return (items, null);
+        if (_firstReady.Id != items[0].Id)
+            _firstReady = (items[0].Id, _context.Time.GetTimestamp());
+        TimeSpan left = (StallTime * BitOperations.Log2((uint)ahead)) - _context.Time.GetElapsedTime(_firstReady.Since);
+        return left > TimeSpan.Zero ? ([.. items.Skip(ahead)], left) : ([.. items.Take(count)], null);
+    }
+
+    private async ValueTask ClaimAsync(List<Consumer> batch, List<ReadyItem> items)
+    {
+        (TimeSpan timeToLive, int? attemptsMax) = batch[0].Terms;
+        if (items.Find(item => item.Attempts?.Count >= attemptsMax) is { } exhausted)
+        {
+            await _claimer.DeadLetterAsync(exhausted).InPlace();
+            return;
+        }
+        batch = batch.Count > items.Count ? batch[..items.Count] : batch;
+        await _claimer.ReserveLeasesAsync(batch.Count, timeToLive).InPlace();
+        List<ClaimedItem>? claimed = null;
+        Consumers.BeginClaim(batch);
+        try
+        {
+            if (batch.Count == 0)
+                return;
+            ConsumerKey? leaving = _waiting.Exists && batch.Count == Consumers.Count ? _waiting : null;
+            claimed = await _claimer.ClaimAsync(items[..Math.Min(items.Count, batch.Count * _claimer.Depth)], batch.Count, leaving).InPlace();
+            if (_policy is not null)
+                claimed?.ForEach(_policy.NoteClaim);
+        }
+        finally
+        {
+            Consumers.EndClaim(batch, claimed ?? []);
+        }
+        // The view has missed a pause or many claims. Catching up also gives this process a rank, which spreads a crowd over different items.
+        if (claimed is null || _claimer.IsCrowded)
+            Invalidate();
+    }
+
+    // A consumer gets null only from a view that is at least as new as its timeout.
+    private async ValueTask ExpireAsync(Consumer[] expired, TimeSpan timeToLive)
+    {
+        Consumer[] done = Array.FindAll(expired, static consumer => consumer.HasCurrentView);
+        if (done.Length == 0)
+        {
+            await CatchUpAsync(timeToLive).InPlace();
+            Array.ForEach(expired, static consumer => consumer.HasCurrentView = true);
+            return;
+        }
+        if (done.Length == Consumers.Count)
+            await _waiting.DeleteAsync().InPlace();
+        Array.ForEach(done, consumer => Consumers.Complete(consumer, claimed: null));
+    }
+
+    // A watch does not report that nothing has changed. So this writes a watched key, and waits until the watch reports that write.
+    private async ValueTask CatchUpAsync(TimeSpan timeToLive)
+    {
+        RangeResult items = await _context.Store.RangeAsync(_keys.Items.All, new RangeOptions { CountOnly = true }).InPlace();
+        _view.Update(_waiting);
+        if (items.Count == 0 || _view.Revision == 0 || _view.Revision >= items.Revision)
+            return;
+        await _waiting.WriteAsync(timeToLive, items.Revision).InPlace();
+        WaitDeadline deadline = new(_context.Time, RetryInterval);
+        for (_view.Update(_waiting); _view.Revision != 0 && _view.Revision < items.Revision; _view.Update(_waiting))
+        {
+            if (deadline.Left is { Ticks: > 0 } left)
+                await _signal.WaitAsync(left).InPlace();
+            else
+                _view.Reset();
+        }
+        // The waits may have consumed a consumer's signal.
+        _signal.Set();
+    }
+}

@@ -1,0 +1,208 @@
+using System.Runtime.ExceptionServices;
+using RaftKv.Transactions;
+using RaftKv.Watch;
+
+namespace RaftKv.Coordination;
+
+/// <summary>A local copy of the front of a queue. It reads each key once, and then follows a watch. Only the dispatcher's loop uses it.</summary>
+/// <remarks>
+/// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
+/// or has a claim. The watch then reports the deletion of that claim.
+/// </remarks>
+internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wake) : IDisposable
+{
+    private const int PageSizeMin = 16;
+    private const int PageSizeMax = 512;
+
+    // Beyond this many ready items, new items are not kept, and are read when they are needed.
+    private const int ReadyMax = 2048;
+
+    // The items that consumers of earlier releases hold. Their completions can leave records behind.
+    private readonly HashSet<string> _heldByOlder = [];
+    private readonly Dictionary<string, Changes> _changes = [];
+    private QueueWatch? _watch;
+    private int _pageSize = PageSizeMin;
+
+    // The index has every ready item whose ID sorts before this one.
+    private string _unread = QueueKeys.Folder.First;
+
+    [Flags]
+    private enum Changes
+    {
+        ItemPut = 1,
+        ItemDeleted = 2,
+        ClaimPut = 4,
+        ClaimDeleted = 8,
+    }
+
+    public ItemIndex Index { get; private set; } = new();
+
+    /// <summary>The copy has every change up to this revision. It is 0 until the queue is read.</summary>
+    public long Revision { get; private set; }
+
+    public bool IsPaused { get; private set; }
+
+    /// <summary>Discards the copy. The next search reads the queue again.</summary>
+    public void Reset()
+    {
+        _watch?.Dispose();
+        (_watch, Index, Revision, _unread, _pageSize) = (null, new(), 0, QueueKeys.Folder.First, PageSizeMin);
+        _heldByOlder.Clear();
+    }
+
+    public void Dispose() => Reset();
+
+    /// <summary>Applies the changes that the watch has reported, and passes those of other consumers' keys on.</summary>
+    public void Update(ConsumerKey waiting)
+    {
+        while (_watch?.Next() is { } batch)
+        {
+            foreach (WatchEvent change in batch.Events)
+            {
+                if (change.Revision != Revision)
+                    EndRevision();
+                Revision = change.Revision;
+                Note(change);
+                waiting.Observe(change);
+            }
+            EndRevision();
+        }
+        if (_watch is { HasEnded: true } || Index.LacksNextDelay)
+        {
+            Exception? failure = _watch?.Failure;
+            Reset();
+            if (failure is not null)
+                ExceptionDispatchInfo.Throw(failure);
+        }
+    }
+
+    /// <summary>Returns the first ready items that a filter accepts, with their attempts.</summary>
+    public async ValueTask<List<ReadyItem>> FindAsync(int count, int batchMax, Func<ReadyItem, bool>? accepts)
+    {
+        while (true)
+        {
+            List<ReadyItem> found = [];
+            foreach (ReadyItem item in Index.Ready)
+            {
+                if (found.Count == count || string.CompareOrdinal(item.Position, _unread) >= 0)
+                    break;
+                if (accepts?.Invoke(item) != false)
+                    found.Add(item);
+            }
+            if (found.Exists(static item => item.Attempts is null))
+                await ReadRecordsAsync([.. Index.Ready.Where(static item => item.Attempts is null).Take(batchMax)]).InPlace();
+            else if (found.Count < count && _unread != QueueKeys.Folder.End)
+                await ReadPageAsync().InPlace();
+            else
+                return found;
+        }
+    }
+
+    private void Note(WatchEvent change)
+    {
+        if (keys.Items.FindId(change.Key.Span) is { } item)
+        {
+            if (change.Current is null or { Version: 1 })
+                _changes[item] = _changes.GetValueOrDefault(item) | (change.Current is null ? Changes.ItemDeleted : Changes.ItemPut);
+        }
+        else if (keys.Claims.FindId(change.Key.Span) is { } claimed)
+        {
+            _changes[claimed] = _changes.GetValueOrDefault(claimed) | (change.Current is null ? Changes.ClaimDeleted : Changes.ClaimPut);
+            if (change.Current is { } claim)
+                NoteClaim(claimed, claim);
+        }
+        else if (change.Key.Span.SequenceEqual(keys.Paused.Start.Span))
+        {
+            IsPaused = change.Current is not null;
+        }
+    }
+
+    private void NoteClaim(string id, KeyValue claim)
+    {
+        Index.Remove(id);
+        if (DelayedItem.Of(id, claim) is { } delayed)
+            Index.Set(delayed);
+        else if (claim.Value.IsEmpty && ClaimRecord.Read(claim).State == QueueItemState.Running)
+            _heldByOlder.Add(id);
+    }
+
+    // The changes of one revision are judged together. A deleted claim, for example, makes an item ready unless the item was deleted too.
+    private void EndRevision()
+    {
+        foreach ((string id, Changes changes) in _changes)
+        {
+            if ((changes & Changes.ClaimPut) != 0)
+                continue;
+            Index.Remove(id);
+            bool wasHeldByOlder = _heldByOlder.Remove(id);
+            if (string.CompareOrdinal(id, _unread) >= 0 || (changes == (Changes.ItemDeleted | Changes.ClaimDeleted) && !wasHeldByOlder))
+                continue;
+            if (changes != Changes.ItemPut)
+                Index.Set(new ReadyItem(id, Attempts: null));
+            else if (Index.Ready.Count < ReadyMax)
+                Index.Set(ReadyItem.NeverDelivered(id));
+            else
+                _unread = id;
+        }
+        _changes.Clear();
+    }
+
+    private async ValueTask ReadPageAsync()
+    {
+        QueueKeys.Folder[] folders = [keys.Items, keys.Claims, keys.Attempts];
+        IEnumerable<Operation> reads = folders.Select(folder => Operation.Range(
+            folder.Between(_unread, QueueKeys.Folder.End), new RangeOptions { Limit = _pageSize, KeysOnly = folder != keys.Claims }));
+        TransactionResult read = await store.TransactAsync(Transaction.Always([.. reads, Operation.Range(keys.Paused)])).InPlace();
+        RangeResult[] pages = [.. read.Results.Cast<RangeResult>()];
+        // Before this ID, the pages have all keys of every item.
+        string end = folders.Zip(pages, static (folder, page) => page.More ? QueueKeys.OwnerOf(folder.IdOf(page.Items[^1])) : QueueKeys.Folder.End)
+            .Min(StringComparer.Ordinal)!;
+        HashSet<string> items = [.. pages[0].Items.Select(keys.Items.IdOf)];
+        Dictionary<string, KeyValue> claims = pages[1].Items.ToDictionary(keys.Claims.IdOf);
+        HashSet<string> records = [.. pages[2].Items.Select(keys.Attempts.IdOf)];
+        foreach (string id in items.Union(claims.Keys).Union(records.Select(QueueKeys.OwnerOf)))
+        {
+            if (string.CompareOrdinal(id, end) >= 0 || !ItemId.IsValid(id))
+                continue;
+            if (items.Contains(id) && claims.TryGetValue(id, out KeyValue? claim))
+                NoteClaim(id, claim);
+            else if (items.Contains(id) && !records.Contains(id) && !records.Contains(id + QueueKeys.DateNote))
+                Index.Set(ReadyItem.NeverDelivered(id));
+            else
+                Index.Set(new ReadyItem(id, Attempts: null));
+        }
+        (_unread, _pageSize) = (end, Math.Min(2 * _pageSize, PageSizeMax));
+        if (_watch is null)
+            (Revision, IsPaused, _watch) = (read.Revision, pages[3].Count > 0, new QueueWatch(store, keys.Watched, read.Revision, wake));
+    }
+
+    // Also deletes the keys of items that no longer exist. Earlier releases and manual deletions leave those behind.
+    private async ValueTask ReadRecordsAsync(ReadyItem[] unknown)
+    {
+        RangeOptions count = new() { CountOnly = true };
+        Operation[] reads = [.. unknown.SelectMany(item => (Operation[])
+        [
+            Operation.Range(keys.Items.Single(item.Id), count), Operation.Range(keys.Claims.Single(item.Id)), Operation.Range(keys.Records(item.Id)),
+        ])];
+        TransactionResult read = await store.TransactAsync(Transaction.Always(reads)).InPlace();
+        List<Operation> cleanup = [];
+        foreach (((string id, _, _), RangeResult[] found) in unknown.Zip(read.Results.Cast<RangeResult>().Chunk(3)))
+        {
+            Index.Remove(id);
+            KeyValue? record = found[2].Items.FirstOrDefault(pair => keys.Attempts.IdOf(pair) == id);
+            if (found[0].Count == 0)
+            {
+                if (found[1].Count + found[2].Count > 0)
+                    cleanup.Add(Operation.Nested(Transaction.When(Compare.Version(keys.Items.Single(id)).Equal(0)).Then(keys.Remove(id))));
+            }
+            else if (found[1].Items is [var claim])
+                NoteClaim(id, claim);
+            else if (found[2].Items.Any(pair => keys.Attempts.IdOf(pair) == id + QueueKeys.DateNote) && ItemId.DueTimeOf(id) is { } due)
+                Index.Set(new DelayedItem(id, due));
+            else
+                Index.Set(new ReadyItem(id, AttemptRecord.Read(record), record?.ModRevision ?? 0));
+        }
+        if (cleanup.Count > 0)
+            await store.TryCommitAsync(Transaction.Always(cleanup)).InPlace();
+    }
+}

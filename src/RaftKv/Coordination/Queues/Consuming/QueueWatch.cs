@@ -1,0 +1,69 @@
+using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
+using RaftKv.Watch;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Collects the changes of a queue's keys until the dispatcher's loop applies them.</summary>
+internal sealed class QueueWatch : IDisposable
+{
+    // If the loop falls this far behind, the watch ends, and the loop reads the queue again.
+    private const long PendingBytesMax = 16 << 20;
+
+    private readonly ConcurrentQueue<WatchBatch> _batches = new();
+
+    [SuppressMessage("Usage", "CA2213", Justification = "A source without a timer holds nothing, and the watch may still use its token.")]
+    private readonly CancellationTokenSource _stop = new();
+    private readonly IKeyValueStore _store;
+    private long _pendingBytes;
+    private volatile bool _hasEnded;
+
+    public QueueWatch(IKeyValueStore store, KeyRange range, long seen, Action wake)
+    {
+        _store = store;
+        _ = RunAsync(range, seen, wake);
+    }
+
+    public bool HasEnded => _hasEnded;
+
+    /// <summary>Why the watch has ended, or null if it is enough to read the queue again.</summary>
+    public Exception? Failure { get; private set; }
+
+    public WatchBatch? Next()
+    {
+        if (_batches.TryDequeue(out WatchBatch? batch))
+            Interlocked.Add(ref _pendingBytes, -SizeOf(batch));
+        return batch;
+    }
+
+    public void Dispose() => InlineCompletion.Complete(_store, _stop.Cancel);
+
+    private static long SizeOf(WatchBatch batch) => batch.Events.Sum(static change => (long)change.Key.Length + (change.Current?.Value.Length ?? 0));
+
+    private async Task RunAsync(KeyRange range, long seen, Action wake)
+    {
+        try
+        {
+            IAsyncEnumerator<WatchBatch> changes =
+                _store.WatchAsync(range, new WatchOptions { FromRevision = seen + 1 }, _stop.Token).GetAsyncEnumerator(_stop.Token);
+            try
+            {
+                while (await changes.MoveNextAsync().InPlace() && Interlocked.Add(ref _pendingBytes, SizeOf(changes.Current)) < PendingBytesMax)
+                {
+                    _batches.Enqueue(changes.Current);
+                    wake();
+                }
+            }
+            finally
+            {
+                await changes.DisposeAsync().InPlace();
+            }
+        }
+        catch (Exception failed)
+        {
+            Failure = failed is ObjectDisposedException closed ? ChangeWait.Closed(closed) : failed is CompactedException ? null : failed;
+        }
+        _hasEnded = true;
+        wake();
+    }
+}

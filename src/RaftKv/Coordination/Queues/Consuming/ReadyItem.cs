@@ -1,0 +1,16 @@
+namespace RaftKv.Coordination;
+
+/// <summary>An item that was ready when this process last saw it.</summary>
+/// <param name="Id">The item's ID.</param>
+/// <param name="Attempts">Its attempts so far, or null if its records have not been read yet.</param>
+/// <param name="RecordRevision">The revision of its attempt record, or 0 if it has none.</param>
+internal sealed record ReadyItem(string Id, AttemptRecord? Attempts, long RecordRevision = 0)
+{
+    public static Comparer<ReadyItem> Order { get; } =
+        Comparer<ReadyItem>.Create(static (one, other) => string.CompareOrdinal(one.Position, other.Position));
+
+    /// <summary>Sorts like an ID. After two failures, an item ranks as if its last attempt had enqueued it, so it cannot block the others.</summary>
+    public string Position { get; } = Attempts?.Count >= 2 ? ItemId.Create(new UInt128((ulong)RecordRevision, 0), due: null) + Id : Id;
+
+    public static ReadyItem NeverDelivered(string id) => new(id, default(AttemptRecord));
+}

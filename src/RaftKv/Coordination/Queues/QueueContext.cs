@@ -1,0 +1,15 @@
+namespace RaftKv.Coordination;
+
+/// <summary>What all queues of one store share.</summary>
+/// <param name="Store">The store.</param>
+/// <param name="Time">The clock for timers and timeouts.</param>
+/// <param name="Leases">The pool of the consumers' leases.</param>
+internal sealed record QueueContext(IKeyValueStore Store, TimeProvider Time, LeasePool Leases)
+{
+    private readonly TimeProvider _wallClock = StoreEnvironment.GivenLeaseTimeOf(Store) ?? Time;
+
+    public ItemIdSource Ids { get; } = new(Store);
+
+    /// <summary>The date for due times. It comes from the clock by which the store expires keys.</summary>
+    public DateTimeOffset Now => _wallClock.GetUtcNow();
+}

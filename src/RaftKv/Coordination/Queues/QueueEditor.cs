@@ -1,0 +1,102 @@
+using RaftKv.Calls;
+using RaftKv.Commands;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Pauses one queue, and retries or deletes its items, for callers that do not hold those items.</summary>
+internal sealed class QueueEditor(IKeyValueStore store, QueueKeys keys)
+{
+    private const string Restarted = "The attempt was canceled, because an immediate retry was requested.";
+    private const int RequeuedAtOnce = 64;
+
+    public async ValueTask SetPausedAsync(bool isPaused, CancellationToken cancellationToken)
+    {
+        // An operator must be able to stop the handlers of a full store.
+        using ReserveScope reserve = new(ReserveUse.Step);
+        Operation change = isPaused ? Operation.Put(keys.Paused.Start, default) : Operation.Delete(keys.Paused);
+        await store.TryCommitAsync(Transaction.Always(change), cancellationToken).InPlace();
+    }
+
+    public ValueTask<bool> CancelAsync(string id, CancellationToken cancellationToken) => ChangeAsync(keys.Items, id, keys.Remove, cancellationToken);
+
+    public async ValueTask<bool> CancelAsync(OptimisticTransaction transaction, string id)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        ArgumentNullException.ThrowIfNull(id);
+        if (!ItemId.IsValid(id) || await transaction.ReadAsync(keys.Items.Text(id)).InPlace() is null)
+            return false;
+        transaction.Delete(keys.Items.Text(id));
+        transaction.Delete(keys.Claims.Text(id));
+        transaction.Delete(keys.DeadLetters.Text(id));
+        foreach (string ending in (string[])["", QueueKeys.DateNote, QueueKeys.TraceNote, QueueKeys.UnreadableNote])
+            transaction.Delete(keys.Attempts.Text(id + ending));
+        return true;
+    }
+
+    public Operation PrepareCancel(string id)
+    {
+        ArgumentNullException.ThrowIfNull(id);
+        return ItemId.IsValid(id)
+            ? Operation.Nested(WhenIn(keys.Items, id).Then(keys.Remove(id)))
+            : throw new ArgumentException($"'{id}' is not the ID of a queue item. Pass the ID that ScheduleAsync has returned.", nameof(id));
+    }
+
+    public ValueTask<bool> DeleteDeadLetterAsync(string id, CancellationToken cancellationToken) =>
+        ChangeAsync(keys.DeadLetters, id, keys.Remove, cancellationToken);
+
+    public ValueTask<bool> RequeueAsync(string id, CancellationToken cancellationToken) =>
+        ChangeAsync(keys.DeadLetters, id, Requeue, cancellationToken);
+
+    public async ValueTask<long> RequeueAllAsync(CancellationToken cancellationToken)
+    {
+        (long count, long start) = (0, 0);
+        for (KeyRange? rest = keys.DeadLetters.All; rest is not null;)
+        {
+            // Later dead letters are ignored, so that the call ends even while items keep failing.
+            RangeOptions next = new() { KeysOnly = true, Limit = RequeuedAtOnce, ModRevisionMax = start };
+            RangeResult page = await store.RangeAsync(rest, next, cancellationToken).InPlace();
+            start = start == 0 ? page.Revision : start;
+            IEnumerable<Task<bool>> changes = page.Items.Select(pair => RequeueAsync(keys.DeadLetters.IdOf(pair), cancellationToken).AsTask());
+            count += (await Task.WhenAll(changes).InPlace()).Count(static isRequeued => isRequeued);
+            rest = page.More ? rest.After(page.Items[^1].Key) : null;
+        }
+        return count;
+    }
+
+    public async ValueTask<bool> RetryNowAsync(string id, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(id);
+        if (!ItemId.IsValid(id))
+            return false;
+        using ReserveScope reserve = new(ReserveUse.Step);
+        Transaction read = Transaction.Always(Operation.Range(keys.Claims.Single(id)), Operation.Range(keys.Attempts.Single(id)));
+        while ((await store.TransactAsync(read, cancellationToken).InPlace()).Results is [RangeResult { Items: [var claim] }, RangeResult record])
+        {
+            // A canceled attempt is not counted. Otherwise retrying the last attempt would make the item a dead letter.
+            AttemptRecord uncounted = new(Math.Max(0, AttemptRecord.Read(record.Items.SingleOrDefault()).Count - 1), Restarted);
+            Operation[] change = ClaimRecord.Read(claim).State switch
+            {
+                QueueItemState.Running => [keys.Claims.Delete(id), Operation.Put(keys.Attempts.Key(id), uncounted.Write())],
+                QueueItemState.Delayed => keys.EndDelay(id),
+                _ => Requeue(id),
+            };
+            Transaction retry = Transaction.When(Compare.ModRevision(keys.Claims.Single(id)).Equal(claim.ModRevision)).Then(change);
+            if (await store.TryCommitAsync(retry, cancellationToken).InPlace() is null or { Succeeded: true })
+                return true;
+        }
+        return false;
+    }
+
+    private static Transaction WhenIn(QueueKeys.Folder folder, string id) => Transaction.When(Compare.Version(folder.Single(id)).NotEqual(0));
+
+    private Operation[] Requeue(string id) => [keys.DeadLetters.Delete(id), keys.Claims.Delete(id)];
+
+    private async ValueTask<bool> ChangeAsync(
+        QueueKeys.Folder folder, string id, Func<string, Operation[]> change, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(id);
+        return ItemId.IsValid(id)
+            && await store.TryCommitAsync(WhenIn(folder, id).Then(change(id)), cancellationToken).InPlace() is null or { Succeeded: true };
+    }
+}

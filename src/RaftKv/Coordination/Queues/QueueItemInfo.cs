@@ -1,0 +1,45 @@
+using System.Text;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Describes a queue item that is running, delayed or a dead letter.</summary>
+public sealed class QueueItemInfo
+{
+    private readonly ClaimRecord _claim;
+
+    internal QueueItemInfo(string id, ReadOnlyMemory<byte> value, ClaimRecord claim, AttemptRecord record, DateTimeOffset now)
+    {
+        (Id, Value, _claim, Attempts, Reason) = (id, value, claim, record.Count, record.Reason);
+        IsOverdue = State == QueueItemState.Running && now > claim.Until;
+    }
+
+    /// <inheritdoc cref="QueueItem.Id"/>
+    public string Id { get; }
+
+    /// <summary>The item's state.</summary>
+    public QueueItemState State => _claim.State;
+
+    /// <summary>The value that was enqueued.</summary>
+    public ReadOnlyMemory<byte> Value { get; }
+
+    /// <summary><see cref="Value"/> read as UTF-8.</summary>
+    public string ValueText => Encoding.UTF8.GetString(Value.Span);
+
+    /// <summary>How often the item was delivered, including a running attempt.</summary>
+    public int Attempts { get; }
+
+    /// <summary>Why the last attempt failed. Null while the item is running, or if no reason was given.</summary>
+    public string? Reason { get; }
+
+    /// <summary>The replica that runs the item. Null in the other states, or if the replica runs an earlier release.</summary>
+    public string? Replica => State == QueueItemState.Running ? _claim.Detail : null;
+
+    /// <summary>When the item entered its state. Null if an earlier release wrote the state.</summary>
+    public DateTimeOffset? Since => _claim.Since;
+
+    /// <summary>When a delayed item is due. Null in the other states, and for a retry that an earlier release has delayed.</summary>
+    public DateTimeOffset? DueTime => State != QueueItemState.Delayed ? null : _claim.Until ?? (Attempts == 0 ? ItemId.DueTimeOf(Id) : null);
+
+    /// <summary>Whether the attempt has run for longer than its handler's timeout, or for more than 15 minutes if there is no timeout.</summary>
+    public bool IsOverdue { get; }
+}

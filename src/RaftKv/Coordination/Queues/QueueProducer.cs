@@ -1,0 +1,95 @@
+using System.Diagnostics;
+using System.Text;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Adds items to one queue, directly or as part of the caller's transaction.</summary>
+internal sealed class QueueProducer(QueueContext context, QueueKeys keys)
+{
+    private static readonly RangeOptions CountOnly = new() { CountOnly = true };
+
+    // A claim for a date outlasts the date, so that a consumer of an earlier release is not early if the producer's clock is slightly ahead.
+    private static readonly TimeSpan DateMargin = TimeSpan.FromSeconds(5);
+
+    public async ValueTask<string> SendAsync(ReadOnlyMemory<byte> value, QueueDueTime? due, CancellationToken cancellationToken)
+    {
+        using Activity? span = QueueTraces.StartSend(keys.Name);
+        try
+        {
+            NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
+            try
+            {
+                await WriteAsync(item.AllWrites, cancellationToken).InPlace();
+            }
+            catch (InvalidRequestException large) when (large.Error == RequestError.RequestTooLarge && item.Trace is not null)
+            {
+                // Tracing must not lower the maximum size of an item.
+                await WriteAsync(item.Writes, cancellationToken).InPlace();
+            }
+            return item.Id;
+        }
+        catch (Exception failure)
+        {
+            QueueTraces.Fail(span, failure);
+            throw;
+        }
+    }
+
+    public async ValueTask<string> AddAsync(
+        OptimisticTransaction transaction, ReadOnlyMemory<byte> value, QueueDueTime? due, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(transaction);
+        using Activity? span = QueueTraces.StartCreate(keys.Name);
+        NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
+        foreach (PutOperation put in item.Writes.Cast<PutOperation>())
+            transaction.Write(Encoding.UTF8.GetString(put.Key.Span), put.Value.ToArray(), new PutOptions { TimeToLive = put.TimeToLive });
+        if (item.Trace is PutOperation trace)
+            transaction.WriteIfRoom(trace);
+        return item.Id;
+    }
+
+    public async ValueTask<(string Id, Operation Operation)> PrepareAsync(
+        ReadOnlyMemory<byte> value, QueueDueTime? due, CancellationToken cancellationToken)
+    {
+        using Activity? span = QueueTraces.StartCreate(keys.Name);
+        NewItem item = await CreateAsync(value, due, span, cancellationToken).InPlace();
+        Operation untraced = item.Writes is [var only] ? only : Operation.Nested(Transaction.Always(item.Writes));
+        return (item.Id, item.Trace is null ? untraced : new TransactionOperation(Transaction.Always(item.AllWrites)) { Fallback = untraced });
+    }
+
+    private async ValueTask WriteAsync(Operation[] writes, CancellationToken cancellationToken)
+    {
+        if (writes is [PutOperation only])
+            await context.Store.PutAsync(only.Key, only.Value, cancellationToken: cancellationToken).InPlace();
+        else
+            await context.Store.TryCommitAsync(Transaction.Always(writes), cancellationToken).InPlace();
+    }
+
+    private async ValueTask<NewItem> CreateAsync(ReadOnlyMemory<byte> value, QueueDueTime? due, Activity? span, CancellationToken cancellationToken)
+    {
+        TimeSpan delay = due?.Date - context.Now is { Ticks: > 0 } ahead ? ahead : due?.Delay ?? TimeSpan.Zero;
+        QueueKeys.CheckDelay(delay);
+        RangeResult read = await context.Store.RangeAsync(KeyRange.Single(keys.Name), CountOnly, cancellationToken).InPlace();
+        DateTimeOffset now = context.Now;
+        // A date is rounded up to a whole millisecond.
+        string id = context.Ids.Next(read.Revision, due?.Date?.AddTicks(TimeSpan.TicksPerMillisecond - 1) ?? now + delay);
+        Operation[] hide = due?.Date is not null ? UntilDate(id, now, delay) : delay > TimeSpan.Zero ? [keys.Delay(id, now, delay)] : [];
+        span?.SetTag(QueueTraces.IdTag, id);
+        Operation? trace = span is null ? null : Operation.Put(keys.Attempts.Key(id + QueueKeys.TraceNote), QueueTraces.Encode(span));
+        return new NewItem(id, [Operation.Put(keys.Items.Key(id), value), .. hide], trace);
+    }
+
+    private Operation[] UntilDate(string id, DateTimeOffset now, TimeSpan delay) =>
+    [
+        Operation.Put(
+            keys.Claims.Key(id), new ClaimRecord(QueueItemState.Delayed, now, ItemId.DueTimeOf(id), ClaimRecord.ForDate).Write(),
+            new PutOptions { TimeToLive = delay + DateMargin }),
+        Operation.Put(keys.Attempts.Key(id + QueueKeys.DateNote), default),
+    ];
+
+    private sealed record NewItem(string Id, Operation[] Writes, Operation? Trace)
+    {
+        public Operation[] AllWrites => Trace is null ? Writes : [.. Writes, Trace];
+    }
+}
