@@ -72,7 +72,9 @@ internal sealed class Bootstrapper(PeerFinderOptions options, IPeerPort port, Co
         PeerReport proposer = BootstrapRule.Proposer(nodes);
         if (proposer.Node != own.Node)
             return $"It waits for the replica at {proposer.Address} to propose the initial members.";
-        if (now - contacts.GrownAt < SettleTicks)
+        // A list with an entry for each replica is complete. A single entry is usually a DNS name for all replicas, which may gain more addresses.
+        bool isListComplete = options.ListedPeers > 1 && nodes.Length == options.ListedPeers;
+        if (!isListComplete && now - contacts.GrownAt < SettleTicks)
             return "It waits briefly for more replicas to appear.";
         Bind(own, BootstrapRule.Propose(founders, options.ActivatesFormats, (long)random.NextUInt64() | 1));
         return "It waits for the other replicas to agree on the initial members.";

@@ -77,7 +77,12 @@ internal sealed class PeerFinder
     /// <param name="failure">Why the list may be incomplete. Empty if nothing failed.</param>
     public void Found(IReadOnlyList<string> addresses, string failure)
     {
+        bool wasIncomplete = _deployment.Failure.Length > 0;
         _deployment.Found(addresses, failure, _now);
+
+        // An empty node objects to a bootstrap while its discovery is incomplete. Tell the others now that it no longer does.
+        foreach (Contact contact in wasIncomplete && _deployment.Failure.Length == 0 && !HasCluster(_port.Status) ? _contacts.All : [])
+            contact.IsDue = true;
         Work();
     }
 

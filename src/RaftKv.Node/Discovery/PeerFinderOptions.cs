@@ -15,6 +15,9 @@ internal sealed class PeerFinderOptions
 
     public required bool MayFound { get; init; }
 
+    /// <summary>The number of entries in the setting <c>Peers</c>, or 0 if the application provides the addresses.</summary>
+    public int ListedPeers { get; init; }
+
     public string? Zone { get; init; }
 
     /// <inheritdoc cref="Driver.NodeDriverOptions.Ordinal"/>

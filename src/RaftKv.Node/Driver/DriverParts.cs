@@ -11,6 +11,9 @@ internal sealed class DriverParts(DriverContext context, RaftStatus start)
     /// <summary>The group's members and its log format.</summary>
     public Membership Membership { get; } = new(context, start);
 
+    /// <summary>The first election after the start.</summary>
+    public StartupElection Startup { get; } = new(context, context.Core.Term);
+
     /// <summary>Log retention and snapshots.</summary>
     public StateTransfer Transfer { get; } = new(context, start);
 

@@ -311,6 +311,7 @@ public sealed class NodeDriver
         _parts.Membership.Formats.Tick(_core, _context.Transport);
         _parts.Membership.Founding.Tick();
         _core.Tick();
+        _parts.Startup.Tick();
         _readiness.Tick();
         _parts.Requests.TryAgain();
         _parts.Requests.Expire();

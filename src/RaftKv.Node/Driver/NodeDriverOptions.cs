@@ -57,6 +57,9 @@ public sealed class NodeDriverOptions
     /// </summary>
     internal Func<NodeId, bool>? IsResponseDue { get; init; }
 
+    /// <summary>Whether the member may start a <see cref="StartupElection"/>. The core must use pre-vote.</summary>
+    internal bool CampaignsAtStartup { get; init; }
+
     /// <summary>The target number of voters for automatic membership. In that mode a removed member keeps running and is added again.</summary>
     /// <value>Default 0, for manual membership.</value>
     public int Voters { get; init; }

@@ -51,6 +51,7 @@ internal sealed class DriverSource(
             AdmittedAt = store.AdmittedAt(options.NodeId),
             IsRemoved = options.AutomaticVoters == 0 && store.Repair.IsRemoved(options.NodeId, machine.Applied),
             Voters = options.AutomaticVoters,
+            CampaignsAtStartup = options.AutomaticVoters > 0 && options.ElectionDelayTicks == 0,
             Zone = options.Zone,
             Ordinal = options.FindsPeers ? HostOrdinal.Of(Environment.MachineName) : options.Ordinal,
             MembersChanged = configuration => host.Follow(id, configuration),

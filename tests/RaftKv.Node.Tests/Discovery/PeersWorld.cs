@@ -37,6 +37,7 @@ internal sealed class PeersWorld : IDisposable
         Random = new SplittableRandom(seed);
         Voters = !isPlain && Random.Chance(0.2) ? 5 : 3;
         IsTranslated = !isPlain && Random.Chance(0.15);
+        ListedPeers = !isPlain && seed % 2 == 0 ? Voters : 0;
         Discovery = new SimulatedDiscovery(this);
         bool hasOrdinals = Random.Chance(0.5);
         placement ??= node => hasOrdinals
@@ -58,6 +59,9 @@ internal sealed class PeersWorld : IDisposable
     public SplittableRandom Random { get; }
 
     public int Voters { get; }
+
+    /// <summary>The number of entries in the replicas' Peers. Discovery does not follow it, because safety must not depend on it.</summary>
+    public int ListedPeers { get; init; }
 
     /// <summary>Whether replicas run behind published ports, so that their local addresses are of no use to others.</summary>
     public bool IsTranslated { get; }

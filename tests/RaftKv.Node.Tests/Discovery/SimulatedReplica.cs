@@ -26,6 +26,7 @@ internal sealed class SimulatedReplica : IPeerPort
             Run = (long)world.Random.NextUInt64(),
             Voters = world.Voters,
             MayFound = true,
+            ListedPeers = world.ListedPeers,
             Zone = world.Cluster.Options.ZoneOf!(node.Id),
             Ordinal = world.Cluster.Options.OrdinalOf!(node.Id),
             Formats = node.Formats,

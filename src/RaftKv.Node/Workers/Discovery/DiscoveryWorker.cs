@@ -67,6 +67,7 @@ internal sealed class DiscoveryWorker : IPeerPort, IProbeReceiver
             Run = ThreadScheduler.Instance.NextRandom(),
             Voters = _options.Voters,
             MayFound = _options.MayFound,
+            ListedPeers = _options.PeerSource is null ? _options.PeerList!.Entries.Count : 0,
             Zone = _options.Zone,
             Ordinal = HostOrdinal.Of(Environment.MachineName),
             Formats = _options.Formats,
