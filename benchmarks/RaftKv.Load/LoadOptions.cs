@@ -55,6 +55,12 @@ internal sealed class LoadOptions(ParseResult parsed)
 
     public string[]? Stores => Text("--stores")?.Split(',');
 
+    public string[]? Rows => Text("--rows")?.Split(',');
+
+    public string? Disk => Text("--disk");
+
+    public string? Profile => Text("--profile");
+
     public string? Shop => Text("--shop");
 
     public string? Release => Text("--release");
@@ -89,8 +95,12 @@ internal sealed class LoadOptions(ParseResult parsed)
             new Option<string>("--only") { Description = "Measure one of the two servers" }
                 .AcceptOnlyFromAmong(ServerProgram.RaftKvName, ServerProgram.EtcdName),
             new Option<string>("--stores") { Description = "For ascending and random: some of tree,mvcc,lmdb,sqlite,rocksdb" },
+            new Option<string>("--rows") { Description = $"For postgres: some of {string.Join(',', Databases.PostgresComparison.RowNames)}" },
+            new Option<string>("--disk") { Description = "For postgres: only the real disk, or only 5 ms flushes" }
+                .AcceptOnlyFromAmong("real", "slow"),
+            new Option<string>("--profile") { Description = "For postgres: a folder for a CPU profile of RaftKv in each row; needs perf" },
             new Option<string>("--shop") { Description = "For starts: samples/Orders as a native program" },
-            new Option<string>("--release") { Description = "For space and *-release: a clone of a release, built like this program" },
+            new Option<string>("--release") { Description = "For space, startup and *-release: a release's clone, built like this program" },
             new Option<string>("--directory") { Description = "A folder on the disk to be measured (the temporary one)" },
             new Option<bool>("--threads") { Description = "Print the servers' process ids, and a request's time and context switches by thread" },
             new Option<bool>("--write") { Description = "Put the figures into docs/benchmarks.md and README.md" },

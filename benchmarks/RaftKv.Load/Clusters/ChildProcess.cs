@@ -10,13 +10,30 @@ internal static class ChildProcess
         Path.GetFileNameWithoutExtension(Environment.ProcessPath) == "dotnet" ? [typeof(ChildProcess).Assembly.Location, .. arguments] : arguments);
 
     /// <summary>Starts one whose input and output are the caller's to write and read.</summary>
-    public static Process Start(params string[] arguments)
+    public static Process Start(params string[] arguments) => Start(arguments, []);
+
+    /// <summary>Starts one with additional environment variables.</summary>
+    public static Process Start(string[] arguments, KeyValuePair<string, string>[] variables)
     {
         ProcessStartInfo start = StartInfo(arguments);
         foreach (string name in ClientRuntime.Variables.Keys)
             start.Environment.Remove(name);
+        foreach ((string name, string value) in variables)
+            start.Environment[name] = value;
         start.RedirectStandardInput = start.RedirectStandardOutput = true;
         return Process.Start(start)!;
+    }
+
+    /// <summary>Kills processes together, and waits until they have exited.</summary>
+    public static void Kill(IReadOnlyList<Process> processes)
+    {
+        foreach (Process process in processes)
+            process.Kill();
+        foreach (Process process in processes)
+        {
+            process.WaitForExit();
+            process.Dispose();
+        }
     }
 
     /// <summary>Runs any program to its end, and returns what it printed.</summary>

@@ -14,6 +14,9 @@ internal static class Loopback
         return socket;
     }
 
+    /// <summary>A value for the setting <c>Peers</c>, with free ports.</summary>
+    public static string FreePeers(int count) => string.Join(',', FreePorts(count).Select(static port => $"127.0.0.1:{port}"));
+
     /// <summary>Different ports that nobody listens on.</summary>
     public static int[] FreePorts(int count)
     {

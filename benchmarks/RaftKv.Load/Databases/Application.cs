@@ -1,0 +1,98 @@
+using System.Diagnostics;
+using System.Globalization;
+using System.Text.Json;
+
+namespace RaftKv.Load.Databases;
+
+/// <summary>One process of a <see cref="Deployment"/>. It responds to each line of its input with a JSON array of numbers.</summary>
+internal sealed class Application(int process, ILockBackend backend, Deliveries deliveries)
+{
+    public const string Command = "as-application";
+
+    private IDataBackend Data => (IDataBackend)backend;
+
+    /// <summary>If the arguments request an application, runs until its input ends.</summary>
+    public static async Task<bool> RunAsChildAsync(string[] args)
+    {
+        if (args is not [Command, var system, var number, var directory])
+            return false;
+        // The address is not an argument, because it may include a password.
+        (int process, string address, Deliveries deliveries) = (Number(number), Console.ReadLine()!, new Deliveries());
+        ILockBackend backend = system switch
+        {
+            Deployment.Postgres => await PostgresBackend.StartAsync(process, address, deliveries),
+            Deployment.Redis => await RedisBackend.StartAsync(address),
+            _ => await RaftKvBackend.StartAsync(process, address, directory, deliveries),
+        };
+        // Reading the console blocks, so it gets a thread outside the pool.
+        Task serving = Task.Factory.StartNew(
+            new Application(process, backend, deliveries).Serve, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        await await Task.WhenAny(serving, (backend as PostgresBackend)?.Background ?? serving);
+        return true;
+    }
+
+    private static int Number(string text) => int.Parse(text, CultureInfo.InvariantCulture);
+
+    private void Serve()
+    {
+        Console.WriteLine("[]");
+        while (Console.ReadLine() is { } line)
+            Console.WriteLine(JsonSerializer.Serialize(RunAsync(line.Split(' ')).GetAwaiter().GetResult()));
+    }
+
+    private async Task<double[]> RunAsync(string[] words)
+    {
+        switch (words)
+        {
+            case ["pause"]:
+                deliveries.Pause();
+                return [];
+            case ["resume"]:
+                deliveries.Resume();
+                return [];
+            case ["enqueue", var queue]:
+                await Data.EnqueueAsync(queue);
+                return [];
+            case ["fill", var queue, var count]:
+                await Data.FillAsync(queue, Deployment.ShareOf(Number(count), process));
+                return [];
+            case ["call", var operation, var callers, var seconds]:
+                return await CallAsync(operation, Deployment.ShareOf(Number(callers), process), TimeSpan.FromSeconds(Number(seconds)));
+            case ["progress"]:
+                return deliveries.Progress();
+            case ["latencies"]:
+                return deliveries.Latencies();
+            case ["allocated"]:
+                return [GC.GetTotalAllocatedBytes(precise: true)];
+            case ["leads"]:
+                return [Data.IsLeader ? 1 : 0];
+            default:
+                throw new FormatException($"'{string.Join(' ', words)}' is not a command.");
+        }
+    }
+
+    // Returns the number of calls that ended in time, and the milliseconds of the slowest call.
+    private async Task<double[]> CallAsync(string operation, int callers, TimeSpan length)
+    {
+        long start = Stopwatch.GetTimestamp();
+        (int Count, double Slowest)[] results = await Task.WhenAll(Enumerable.Range(0, callers).Select(async caller =>
+        {
+            double slowest = 0;
+            for (int count = 0; ; count++)
+            {
+                long before = Stopwatch.GetTimestamp();
+                await (operation switch
+                {
+                    "update" => Data.UpdateAsync(),
+                    "counter" => Data.AddAsync(),
+                    "lock" => backend.LockAsync(0),
+                    _ => backend.LockAsync(1 + process + (caller * Deployment.Processes)),
+                });
+                slowest = Math.Max(slowest, Stopwatch.GetElapsedTime(before).TotalMilliseconds);
+                if (Stopwatch.GetElapsedTime(start) > length)
+                    return (count, slowest);
+            }
+        }));
+        return [results.Sum(static one => one.Count), results.Max(static one => one.Slowest)];
+    }
+}

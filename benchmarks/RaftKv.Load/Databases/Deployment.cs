@@ -1,0 +1,59 @@
+using System.Diagnostics;
+using System.Text.Json;
+
+namespace RaftKv.Load.Databases;
+
+/// <summary>Three <see cref="Application"/> processes that use the same system.</summary>
+internal sealed class Deployment(string system) : IDisposable
+{
+    public const string Embedded = "RaftKv";
+    public const string Postgres = "PostgreSQL";
+    public const string Redis = "Redis";
+    public const int Processes = 3;
+
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
+
+    private readonly List<Process> _processes = [];
+
+    public Readings Readings { get; } = new(system);
+
+    public IEnumerable<int> ProcessIds => _processes.Select(static process => process.Id);
+
+    /// <summary>One process's part of a number of callers, handlers or items.</summary>
+    public static int ShareOf(int total, int process) => (total + Processes - 1 - process) / Processes;
+
+    public async Task StartAsync(string address, string directory, params KeyValuePair<string, string>[] variables)
+    {
+        for (int number = 0; number < Processes; number++)
+            _processes.Add(ChildProcess.Start([Application.Command, system, $"{number}", directory], variables));
+        await SendAsync(address);
+    }
+
+    /// <summary>Runs a command in all processes at once.</summary>
+    public Task<double[][]> SendAsync(string command) => Task.WhenAll(Enumerable.Range(0, Processes).Select(number => SendAsync(number, command)));
+
+    public async Task<double[]> SendAsync(int number, string command)
+    {
+        await _processes[number].StandardInput.WriteLineAsync(command);
+        string? response = await _processes[number].StandardOutput.ReadLineAsync().WaitAsync(Patience);
+        return JsonSerializer.Deserialize<double[]>(response ?? throw new IOException($"Application {number} of {system} has ended."))!;
+    }
+
+    /// <summary>Waits until the handlers have received a number of items, and returns the timestamp of the last delivery.</summary>
+    public async Task<long> WaitForDeliveriesAsync(int count)
+    {
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start) < Patience;)
+        {
+            await Task.Delay(100);
+            double[][] progress = await SendAsync("progress");
+            double delivered = progress.Sum(static one => one[0]);
+            if (delivered > count)
+                throw new InvalidOperationException($"{system} made {delivered} deliveries of {count} items.");
+            if (delivered == count)
+                return (long)progress.Max(static one => one[1]);
+        }
+        throw new TimeoutException($"{system} has not delivered {count} items within {Patience}.");
+    }
+
+    public void Dispose() => ChildProcess.Kill(_processes);
+}

@@ -1,0 +1,19 @@
+namespace RaftKv.Load.Databases;
+
+/// <summary>A system that an <see cref="Application"/> also uses for queues and hot keys.</summary>
+internal interface IDataBackend : ILockBackend
+{
+    /// <summary>Whether this process is the leader of its cluster.</summary>
+    bool IsLeader { get; }
+
+    Task EnqueueAsync(string queue);
+
+    /// <summary>Enqueues a backlog in the fastest way.</summary>
+    Task FillAsync(string queue, int count);
+
+    /// <summary>Reads a number, increments it in the application, and writes it.</summary>
+    Task UpdateAsync();
+
+    /// <summary>Increments a counter.</summary>
+    Task AddAsync();
+}

@@ -1,0 +1,83 @@
+using System.Diagnostics;
+
+namespace RaftKv.Load.Databases;
+
+/// <summary>Measures one row of the <see cref="PostgresComparison"/> on one system.</summary>
+/// <param name="deployment">The system's applications.</param>
+/// <param name="readings">Receives the figures.</param>
+/// <param name="seconds">About how long to measure.</param>
+/// <param name="flushMillis">The current delay of each flush.</param>
+/// <param name="profilePath">Where to write a CPU profile, or null for none.</param>
+internal sealed class RowRun(Deployment deployment, Readings readings, int seconds, int flushMillis, string? profilePath)
+{
+    private const int Callers = 64;
+    private const int BacklogMax = 200_000;
+
+    public async Task DrainAsync(int handlers, double ratio)
+    {
+        string queue = handlers > 1 ? $"drain{handlers}" : $"drain1-{Array.FindIndex(await deployment.SendAsync("leads"), static one => one is [0])}";
+        // A small backlog estimates the rate, so that the measured one lasts about as long as requested.
+        double estimate = (await DrainAsync(queue, 30 + (10 * handlers), isProfiled: false)).Rate;
+        int count = (int)Math.Clamp(estimate * seconds, 30 * handlers, BacklogMax);
+        (double rate, double enqueueKib, double drainKib) = await DrainAsync(queue, count, isProfiled: true);
+        Add(handlers > 1 ? $"drain with {handlers} handlers" : "drain with 1 handler, on a follower", rate, "items/s", Target.RatioAtLeast(ratio));
+        if (handlers == Callers && flushMillis == 0 && readings.Name == Deployment.Embedded)
+        {
+            Add("allocated to enqueue an item, over all replicas", enqueueKib, "KiB");
+            Add("allocated to deliver and complete an item, over all replicas", drainKib, "KiB", Target.AtMost(40));
+        }
+    }
+
+    public async Task WakeAsync()
+    {
+        await deployment.SendAsync("pause");
+        await deployment.SendAsync("resume");
+        using CpuProfile? profile = StartProfile();
+        int count = 0;
+        for (long start = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(start).TotalSeconds < seconds; count++)
+        {
+            await deployment.SendAsync(count % Deployment.Processes, "enqueue drain8");
+            // Long enough for the item's completion, so that the next item finds idle handlers and an idle disk.
+            await Task.Delay(10 + (5 * flushMillis));
+        }
+        await deployment.WaitForDeliveriesAsync(count);
+        double median = Timing.Median((await deployment.SendAsync("latencies")).SelectMany(static one => one));
+        Add("enqueue to an idle handler, p50", median, "ms", Target.RatioAtMost(1));
+    }
+
+    public async Task WriteHotKeyAsync(string operation, string what, Target? target)
+    {
+        double[][] results = await CallAsync(operation, what, target);
+        double share = 100 * results.Min(static one => one[0]) / results.Sum(static one => one[0]);
+        Add($"{what}, smallest share of a replica", share, "%", Target.AtLeast(25));
+        Add($"{what}, slowest call", results.Max(static one => one[1]), "ms");
+    }
+
+    public async Task<double[][]> CallAsync(string operation, string what, Target? target = null)
+    {
+        using CpuProfile? profile = StartProfile();
+        double[][] results = await deployment.SendAsync($"call {operation} {Callers} {seconds}");
+        Add($"{what}, {Callers} callers", results.Sum(static one => one[0]) / seconds, "/s", target);
+        return results;
+    }
+
+    private async Task<(double Rate, double EnqueueKib, double DrainKib)> DrainAsync(string queue, int count, bool isProfiled)
+    {
+        await deployment.SendAsync("pause");
+        double empty = await AllocatedKibAsync();
+        await deployment.SendAsync($"fill {queue} {count}");
+        double filled = await AllocatedKibAsync();
+        using CpuProfile? profile = isProfiled ? StartProfile() : null;
+        long start = Stopwatch.GetTimestamp();
+        await deployment.SendAsync("resume");
+        TimeSpan elapsed = Stopwatch.GetElapsedTime(start, await deployment.WaitForDeliveriesAsync(count));
+        return (count / elapsed.TotalSeconds, (filled - empty) / count, (await AllocatedKibAsync() - filled) / count);
+    }
+
+    private async Task<double> AllocatedKibAsync() => (await deployment.SendAsync("allocated")).Sum(static one => one[0]) / 1024;
+
+    private CpuProfile? StartProfile() => profilePath is null ? null : new CpuProfile(profilePath, deployment.ProcessIds);
+
+    private void Add(string what, double value, string unit, Target? target = null) =>
+        readings.Add(flushMillis == 0 ? what : $"{flushMillis} ms flushes: {what}", value, unit, target);
+}
