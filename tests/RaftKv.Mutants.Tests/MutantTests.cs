@@ -23,7 +23,7 @@ public sealed class MutantTests
     [
         ("Job", "jobs", true), ("Expiry", "expiry", true), ("Queue", "queues", false), ("CoordinationMisses", "ranges", false),
         ("CoordinationReadsDropped", "ranges", false), ("Coordination", "locks", false), ("Barrier", "barriers", false),
-        ("Semaphore", "semaphores", false), ("Quota", "quota", false),
+        ("Semaphore", "semaphores", false), ("Quota", "quota", false), ("Update", "updates", false),
     ];
 
     public static TheoryData<string> Names =>

@@ -23,6 +23,7 @@ public static class StoreSimulation
         new("semaphores", SemaphoreWorkload.Draw, static (app, _) => new SemaphoreWorkload(app)),
         new("objects", AccountWorkload.Draw, static (app, _) => new AccountWorkload(app)),
         new("quota", QuotaWorkload.Draw, static (app, _) => new QuotaWorkload(app)),
+        new("updates", UpdateWorkload.Draw, static (app, _) => new UpdateWorkload(app)),
     ];
 
     /// <summary>Draws, runs and shrinks the scenarios.</summary>

@@ -12,6 +12,7 @@ internal enum Feature
     Expiry,
     Locks,
     Ranges,
+    Updates,
     Barriers,
     Semaphores,
     Objects,

@@ -17,14 +17,17 @@ internal sealed class Coordinator
         LocalWaiters localWaiters = new();
         Admission admission = new(store);
         RestoredLeases restored = new(store, time);
+        KeyQueues keyQueues = new(store, time);
+        ContentionBackoff backoff = new(store, time);
         Locks = new Locks(time, Line);
         Semaphores = new Semaphores(time, Line);
         Elections = new Elections(store, time, restored, Line);
         Barriers = new Barriers(store, time, leases, admission, Line);
-        Counters = new Counters(store);
+        Counters = new Counters(store, time, backoff);
         Queues = new Queues(store, time, leases);
         Services = new Services(store, time, restored, Line);
-        Transactions = new OptimisticRunner(store, time);
+        Transactions = new OptimisticRunner(store, time, keyQueues, backoff);
+        Updates = new UpdatePipeline(store, time, keyQueues, backoff);
 
         WaitQueue Line(string name) => new(store, leases, localWaiters, admission, name);
     }
@@ -44,6 +47,8 @@ internal sealed class Coordinator
     public Services Services { get; }
 
     public OptimisticRunner Transactions { get; }
+
+    public UpdatePipeline Updates { get; }
 
     /// <summary>Returns the store's coordinator, which lives as long as the store.</summary>
     public static Coordinator Of(IKeyValueStore store)

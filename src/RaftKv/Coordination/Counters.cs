@@ -9,12 +9,14 @@ namespace RaftKv.Coordination;
 public sealed class Counters
 {
     private readonly IKeyValueStore _store;
+    private readonly TimeProvider _time;
+    private readonly ContentionBackoff _backoff;
     private readonly Lock _lock = new();
 
     // For each counter with a write in flight, the additions for the next write.
     private readonly Dictionary<string, Batch> _next = [];
 
-    internal Counters(IKeyValueStore store) => _store = store;
+    internal Counters(IKeyValueStore store, TimeProvider time, ContentionBackoff backoff) => (_store, _time, _backoff) = (store, time, backoff);
 
     /// <summary>Atomically adds to a counter. A new counter starts at 0.</summary>
     /// <param name="name">The counter's name, which is its key.</param>
@@ -75,7 +77,7 @@ public sealed class Counters
             }
             try
             {
-                long?[] values = await AddOnceAsync(KeyRange.Single(name), batch.Amounts).InPlace();
+                long?[] values = await AddOnceAsync(name, batch.Amounts).InPlace();
                 InlineCompletion.Complete(_store, () => batch.Values.SetResult(values));
             }
             catch (Exception failed)
@@ -86,8 +88,11 @@ public sealed class Counters
     }
 
     // Returns the value after each addition. An addition that would overflow is skipped and gets null, so that it fails no other caller.
-    private async ValueTask<long?[]> AddOnceAsync(KeyRange key, List<long> amounts)
+    private async ValueTask<long?[]> AddOnceAsync(string name, List<long> amounts)
     {
+        KeyRange key = KeyRange.Single(name);
+        await _backoff.WaitAsync(name, CancellationToken.None).InPlace();
+        long start = _time.GetTimestamp();
         KeyValue? known = await _store.GetAsync(key.Start, new ReadOptions { Serializable = true }).InPlace();
         while (true)
         {
@@ -102,8 +107,10 @@ public sealed class Counters
             Operation[] put = values.All(static one => one is null) ? [] : [Operation.Put(key.Start, after, PutOptions.KeepingLease(known?.Lease))];
             TransactionResult? added = await _store.TryCommitAsync(
                 Transaction.When(Compare.ModRevision(key).Equal(known?.ModRevision ?? 0)).Then(put).Else(Operation.Range(key))).InPlace();
+            _backoff.Record(name, known, start, writes: added is { Succeeded: false } ? 0 : 1);
             if (added is null or { Succeeded: true })
                 return values;
+            start = _time.GetTimestamp();
             known = ((RangeResult)added.Results[0]).Items is [var present] ? present : null;
         }
     }

@@ -49,26 +49,30 @@ public static class OptimisticExtensions
     /// <param name="type">The JSON type information of the value.</param>
     /// <param name="update">
     /// Computes the new value from the current one, which is the type's default if the key does not exist. Return null to delete the key.
+    /// It must have no side effects, because it may run again, and may be given the result of a concurrent update that then fails to commit.
     /// </param>
     /// <param name="cancellationToken">Cancels the call. A commit that is in flight may still be applied.</param>
     /// <returns>The new value.</returns>
+    /// <remarks>Concurrent updates of a key from one process share a flush. Each update still has its own revision and outcome.</remarks>
     /// <exception cref="JsonException">The current value cannot be deserialized. It is unchanged.</exception>
     /// <exception cref="RaftKvException">The call failed. <see cref="RaftKvException.Outcome"/> reports whether the value was written.</exception>
     public static ValueTask<T?> UpdateAsync<T>(
         this IKeyValueStore store, string key, JsonTypeInfo<T> type, Func<T?, T?> update, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(update);
-        return store.TransactAsync(
-            async transaction =>
+        return RunAsync(Coordinator.Of(store).Updates);
+
+        async ValueTask<T?> RunAsync(UpdatePipeline updates)
+        {
+            T? value = default;
+            await updates.RunAsync(key, Compute, cancellationToken).InPlace();
+            return value;
+
+            byte[]? Compute(KeyValue? pair)
             {
-                KeyValue? pair = await transaction.ReadAsync(key).ConfigureAwait(false);
-                T? value = update(pair is null ? default : JsonValues.Read(pair, type));
-                if (value is null)
-                    transaction.Delete(key);
-                else
-                    transaction.Put(key, value, type);
-                return value;
-            },
-            cancellationToken);
+                value = update(pair is null ? default : JsonValues.Read(pair, type));
+                return value is null ? null : JsonSerializer.SerializeToUtf8Bytes(value, type);
+            }
+        }
     }
 }

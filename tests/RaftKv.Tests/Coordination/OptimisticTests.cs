@@ -76,8 +76,9 @@ public sealed class OptimisticTests
     {
         await using OneMember member = await OneMember.OpenAsync();
         ManualTime time = new();
+        OptimisticRunner runner = new Coordinator(member.Store, time).Transactions;
 
-        RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await new OptimisticRunner(member.Store, time).RunAsync(
+        RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await runner.RunAsync(
             async keys =>
             {
                 keys.Put("other", await keys.GetAsync("k") ?? "");

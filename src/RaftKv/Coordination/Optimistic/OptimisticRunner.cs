@@ -2,16 +2,15 @@ namespace RaftKv.Coordination;
 
 /// <summary>Runs the function of an optimistic transaction until it commits.</summary>
 /// <remarks>No await here continues inline, because the caller's function may follow it.</remarks>
-internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
+internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time, KeyQueues queues, ContentionBackoff backoff)
 {
     // Half of the default limit for the operations in a transaction.
     private const int PrefetchedMax = 64;
+    private const int PauseAttemptsMax = 2;
 
     // The same as the default timeout of a lock.
-    private static readonly TimeSpan ConflictsMax = WaitOptions.Default.WaitTimeout;
+    public static readonly TimeSpan ConflictsMax = WaitOptions.Default.WaitTimeout;
     private static readonly TimeSpan PauseMax = TimeSpan.FromMilliseconds(500);
-
-    private readonly KeyQueues _queues = new(store, time);
 
     public async ValueTask<T> RunAsync<T>(Func<OptimisticTransaction, Task<T>> function, CancellationToken cancellationToken)
     {
@@ -33,21 +32,25 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
                     return result;
                 string[] keys = attempt.Keys;
                 OptimisticTransaction? next = null;
-                if (hasReturned && (turn ??= _queues.TryEnter(keys)) is not null)
+                if (hasReturned && (turn ??= queues.TryEnter(keys)) is not null)
                 {
-                    if ((next = await attempt.CommitAsync().ConfigureAwait(false)) is null)
+                    start += await BackOffAsync(attempt, cancellationToken).ConfigureAwait(false);
+                    next = await attempt.CommitAsync().ConfigureAwait(false);
+                    foreach ((string key, KeyValue? read) in attempt.Updated)
+                        backoff.Record(key, read, start, writes: next is null ? 1 : 0);
+                    if (next is null)
                         return result;
                     conflicts++;
                 }
                 if (deadline.IsOver)
                     throw TooMany(keys);
                 if (turn is null)
-                    turn = await _queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
+                    turn = await queues.EnterAsync(keys, cancellationToken).ConfigureAwait(false);
                 // Pause after every second conflict. An immediate retry always beats a process that must read first, and a pause lets that process
                 // finish. Alternating avoids both starvation and constant conflicts.
                 if (conflicts % 2 == 1 && next is not null)
                 {
-                    await Task.Delay(Pause(time.GetElapsedTime(start), conflicts), time, cancellationToken).ConfigureAwait(false);
+                    await Task.Delay(Pause(time.GetElapsedTime(start)), time, cancellationToken).ConfigureAwait(false);
                     next = null;
                 }
                 attempt = next ?? new OptimisticTransaction(store, cancellationToken);
@@ -78,14 +81,26 @@ internal sealed class OptimisticRunner(IKeyValueStore store, TimeProvider time)
         }
     }
 
-    // A random backoff that grows with the attempt's duration and the number of conflicts.
-    private TimeSpan Pause(TimeSpan attempt, int conflicts)
+    // Returns the time that it waited, in timestamp units.
+    private async ValueTask<long> BackOffAsync(OptimisticTransaction attempt, CancellationToken cancellationToken)
     {
-        double longest = Math.Min(Math.Max(1, attempt.TotalMilliseconds) * 8 * conflicts, PauseMax.TotalMilliseconds);
+        long start = time.GetTimestamp();
+        foreach ((string key, _) in attempt.Updated)
+        {
+            if (await backoff.WaitAsync(key, cancellationToken).InPlace())
+                break;
+        }
+        return time.GetTimestamp() - start;
+    }
+
+    // A random pause of a few attempts. A longer one would miss the time in which the winner backs off.
+    private TimeSpan Pause(TimeSpan attempt)
+    {
+        double longest = Math.Min(Math.Max(1, attempt.TotalMilliseconds) * PauseAttemptsMax, PauseMax.TotalMilliseconds);
         return TimeSpan.FromMilliseconds(longest * (StoreEnvironment.Draw(store) & 1023) / 1024);
     }
 
-    private static RaftKvException TooMany(string[] keys) => new(
+    public static RaftKvException TooMany(string[] keys) => new(
         $"The transaction conflicted with other writes for {ConflictsMax}, and nothing was written. It read these keys: "
         + $"{string.Join(", ", keys.Take(3))}. Its function must write to those keys only through the transaction.",
         WriteOutcome.NotApplied)

@@ -45,6 +45,9 @@ public sealed class OptimisticTransaction
 
     internal string[] Keys => [.. _reads.Keys.Union(_writes.Keys).Union(_ranges.Names)];
 
+    /// <summary>The keys that were both read and written, each with the pair that was read.</summary>
+    internal IEnumerable<KeyValuePair<string, KeyValue?>> Updated => _reads.Where(read => _writes.ContainsKey(read.Key));
+
     /// <summary>Reads a value as text. Returns null if the key does not exist.</summary>
     /// <exception cref="RaftKvException">The cluster is unavailable.</exception>
     public async ValueTask<string?> GetAsync(string key) => (await ReadAsync(key).InPlace())?.ValueText;

@@ -1,0 +1,25 @@
+namespace RaftKv.Coordination;
+
+/// <summary>One call in an <see cref="UpdatePipeline"/>.</summary>
+/// <param name="Key">The key to update.</param>
+/// <param name="Number">The order of arrival.</param>
+/// <param name="Compute">Runs the caller's function, and returns the new value, or null to delete the key.</param>
+/// <param name="Deadline">When conflicts end the call.</param>
+/// <param name="Cancellation">The caller's token.</param>
+internal sealed record PendingUpdate(string Key, long Number, Func<KeyValue?, byte[]?> Compute, WaitDeadline Deadline, CancellationToken Cancellation)
+{
+    private readonly ExecutionContext? _context = ExecutionContext.Capture();
+
+    /// <summary>The call's exception, or null after its commit. The task never faults, because a canceled caller would not observe it.</summary>
+    public TaskCompletionSource<Exception?> Ended { get; } = new();
+
+    /// <summary>The key as the last conflict returned it. Retrying from it saves a read, and so beats the processes that must read first.</summary>
+    public RangeResult? Conflict { get; set; }
+
+    /// <summary>Continues the calling async method in the caller's execution context, which its function and decorators may rely on.</summary>
+    public void RestoreContext()
+    {
+        if (_context is not null)
+            ExecutionContext.Restore(_context);
+    }
+}

@@ -1,0 +1,240 @@
+using System.Runtime.ExceptionServices;
+using RaftKv.Transactions;
+
+namespace RaftKv.Coordination;
+
+/// <summary>Sends this process's concurrent updates of a key without waiting for each other's commits, so that they share a flush.</summary>
+/// <remarks>
+/// A batch reads the key once. Each update is computed from the result of the previous one, and is sent as a transaction of its own, so it keeps its
+/// own revision, watch event and outcome. That transaction requires the key to have the value from which the update was computed. It is therefore
+/// correct even if the previous update fails or arrives later. No await before a caller's function continues inline.
+/// </remarks>
+internal sealed class UpdatePipeline(IKeyValueStore store, TimeProvider time, KeyQueues queues, ContentionBackoff backoff)
+{
+    private const int BatchSizeMax = 128;
+    private const int BatchGrowth = 32;
+
+    // A condition on a value repeats it in the log. A larger value ends the batch.
+    private const int ComparedBytesMax = 4096;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, Backlog> _backlogs = [];
+    private long _arrivals;
+
+    private enum Attempt : byte
+    {
+        Committed,
+        Conflicted,
+        Failed,
+    }
+
+    /// <summary>Updates a key. The last call of <paramref name="compute"/> is the one that was committed.</summary>
+    public async ValueTask RunAsync(string key, Func<KeyValue?, byte[]?> compute, CancellationToken cancellationToken)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        cancellationToken.ThrowIfCancellationRequested();
+        WaitDeadline deadline = new(time, OptimisticRunner.ConflictsMax);
+        PendingUpdate update = new(key, Interlocked.Increment(ref _arrivals), compute, deadline, cancellationToken);
+        Enqueue(update);
+        if (await update.Ended.Task.WaitAsync(cancellationToken).InPlace() is { } failure)
+            ExceptionDispatchInfo.Throw(failure);
+    }
+
+    private void Enqueue(PendingUpdate update)
+    {
+        Backlog? backlog;
+        lock (_lock)
+        {
+            if (!_backlogs.TryGetValue(update.Key, out backlog))
+                _backlogs[update.Key] = backlog = new Backlog(update.Key);
+            backlog.Waiting.Enqueue(update, update.Number);
+        }
+        Schedule(backlog);
+    }
+
+    // While updates wait, a batch is always queued for the key. If a function or a request hangs, KeyQueues starts that batch after a short time.
+    private void Schedule(Backlog backlog)
+    {
+        lock (_lock)
+        {
+            if (backlog.IsScheduled || backlog.Waiting.Count == 0)
+                return;
+            backlog.IsScheduled = true;
+            backlog.Batches++;
+        }
+        _ = RunBatchAsync(backlog);
+    }
+
+    private PendingUpdate? Dequeue(Backlog backlog, long numberMax = long.MaxValue)
+    {
+        lock (_lock)
+        {
+            while (backlog.Waiting.TryPeek(out PendingUpdate? update, out long number) && number <= numberMax)
+            {
+                backlog.Waiting.Dequeue();
+                if (!update.Cancellation.IsCancellationRequested)
+                    return update;
+            }
+            return null;
+        }
+    }
+
+    private async Task RunBatchAsync(Backlog backlog)
+    {
+        using IDisposable reservation = await queues.EnterAsync([backlog.Key], CancellationToken.None).ConfigureAwait(false);
+        lock (_lock)
+            backlog.IsScheduled = false;
+        if (Dequeue(backlog) is { } first)
+        {
+            Schedule(backlog);
+            await ReadAndCommitAsync(backlog, first).InPlace();
+        }
+        lock (_lock)
+        {
+            if (--backlog.Batches == 0 && backlog.Waiting.Count == 0)
+                _backlogs.Remove(backlog.Key);
+        }
+    }
+
+    private async Task ReadAndCommitAsync(Backlog backlog, PendingUpdate first)
+    {
+        first.RestoreContext();
+        long arrived = Interlocked.Read(ref _arrivals);
+        long start;
+        KeyValue? stored;
+        try
+        {
+            if (await backoff.WaitAsync(first.Key, first.Cancellation).ConfigureAwait(false))
+                first.Conflict = null;
+            start = time.GetTimestamp();
+            stored = await ReadAsync(first).ConfigureAwait(false);
+        }
+        catch (Exception failure)
+        {
+            End(first, failure);
+            // The updates that waited for this read fail with it. Otherwise their timeouts would add up during an outage.
+            while (failure is RaftKvException { Error: RaftKvError.NoLeader or RaftKvError.Timeout } && Dequeue(backlog, arrived) is { } waiting)
+                End(waiting, failure);
+            return;
+        }
+
+        Batch batch = new() { Expected = stored };
+        List<Task<Attempt>> sent = [AttemptAsync(first, batch, isFirst: true)];
+        while (sent.Count < backlog.BatchSize && batch.Expected is not { Value.Length: > ComparedBytesMax } && Dequeue(backlog) is { } next)
+            sent.Add(AttemptAsync(next, batch, isFirst: false));
+        Attempt[] attempts = await Task.WhenAll(sent).InPlace();
+
+        // One conflict usually fails the rest of the batch, so send less while another process keeps winning, or while requests are reordered.
+        (int commits, bool hasConflict) = (attempts.Count(static one => one == Attempt.Committed), attempts.Contains(Attempt.Conflicted));
+        backlog.BatchSize = Math.Clamp(hasConflict ? Math.Max(2 * commits, backlog.BatchSize / 2) : BatchGrowth * backlog.BatchSize, 1, BatchSizeMax);
+        // A later update of this batch has replaced the value that the first one's conflict returned.
+        if (commits > 0)
+            first.Conflict = null;
+        if (commits > 0 || hasConflict)
+            backoff.Record(first.Key, stored, start, commits);
+    }
+
+    // Computes and sends the update, and advances the batch's expected value, before it first yields.
+    private async Task<Attempt> AttemptAsync(PendingUpdate update, Batch batch, bool isFirst)
+    {
+        update.RestoreContext();
+        bool isComputed = false;
+        try
+        {
+            byte[]? value = update.Compute(batch.Expected);
+            update.Cancellation.ThrowIfCancellationRequested();
+            isComputed = true;
+            Transaction commit = batch.Append(KeyRange.Single(update.Key), value, isFirst);
+            if (await store.TryCommitAsync(commit, update.Cancellation).ConfigureAwait(false) is { Succeeded: false } conflict)
+            {
+                update.Conflict = conflict.Results is [RangeResult found] ? found : null;
+                return Retry(update);
+            }
+            End(update, null);
+            return Attempt.Committed;
+        }
+        catch (Exception) when (!isFirst && !isComputed)
+        {
+            // The function has rejected a value that may never be stored, so its exception proves nothing yet.
+            _ = RecheckAsync(update);
+            return Attempt.Failed;
+        }
+        catch (Exception refusal) when (!isFirst && refusal is InvalidRequestException or RaftKvException { Error: RaftKvError.FormatNotActive })
+        {
+            // The conditions may be the cause. The first update of a batch does not need them.
+            return Retry(update);
+        }
+        catch (Exception failure)
+        {
+            End(update, failure);
+            return Attempt.Failed;
+        }
+    }
+
+    private async Task RecheckAsync(PendingUpdate update)
+    {
+        try
+        {
+            update.Compute(await ReadAsync(update).ConfigureAwait(false));
+            Retry(update);
+        }
+        catch (Exception failure)
+        {
+            End(update, failure);
+        }
+    }
+
+    private async ValueTask<KeyValue?> ReadAsync(PendingUpdate update)
+    {
+        RangeResult found = update.Conflict ?? await store.RangeAsync(KeyRange.Single(update.Key), new RangeOptions(), update.Cancellation).InPlace();
+        update.Conflict = null;
+        return found.Items is [var pair] ? pair : null;
+    }
+
+    private Attempt Retry(PendingUpdate update)
+    {
+        if (update.Deadline.IsOver)
+            End(update, OptimisticRunner.TooMany([update.Key]));
+        else
+            Enqueue(update);
+        return Attempt.Conflicted;
+    }
+
+    private void End(PendingUpdate update, Exception? failure) => InlineCompletion.Complete(store, () => update.Ended.SetResult(failure));
+
+    private sealed class Backlog(string key)
+    {
+        public string Key => key;
+
+        /// <summary>The oldest update comes first, also after a conflict.</summary>
+        public PriorityQueue<PendingUpdate, long> Waiting { get; } = new();
+
+        /// <summary>Whether a batch is queued that has not started.</summary>
+        public bool IsScheduled { get; set; }
+
+        /// <summary>How many batches are queued or running.</summary>
+        public int Batches { get; set; }
+
+        public int BatchSize { get; set; } = BatchSizeMax;
+    }
+
+    private sealed class Batch
+    {
+        /// <summary>The key as it will be if all updates so far commit. Its revisions are known only before the first update.</summary>
+        public KeyValue? Expected { get; set; }
+
+        public Transaction Append(KeyRange key, byte[]? value, bool isFirst)
+        {
+            long lease = Expected?.Lease ?? 0;
+            Compare[] conditions = isFirst || Expected is null
+                ? [Compare.ModRevision(key).Equal(Expected?.ModRevision ?? 0)]
+                : [Compare.Value(key).Equal(Expected.Value), Compare.Lease(key).Equal(lease)];
+            Expected = value is null
+                ? null
+                : new KeyValue { Key = key.Start, Value = value, Lease = lease, CreateRevision = 0, ModRevision = 0, Version = 0 };
+            Transaction commit = Transaction.When(conditions)
+                .Then(value is null ? Operation.Delete(key) : Operation.Put(key.Start, value, PutOptions.KeepingLease(lease)));
+            return isFirst ? commit.Else(Operation.Range(key)) : commit;
+        }
+    }
+}
