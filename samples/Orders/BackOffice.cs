@@ -50,7 +50,7 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
             await leadership.TransactAsync(
                 Transaction.When(Compare.Version(Shop.ShelfOf(item)).Equal(0)).Then(Operation.Put(Shop.ShelfOf(item), "10000")), stoppingToken);
         }
-        // Invoice numbers have no gaps, so one consumer writes them. Work that can run on all replicas would use AddQueueHandler instead.
+        // Invoice numbers have no gaps, so one consumer writes them. Shipping can run on all replicas, so it uses AddQueueHandler instead.
         TakeOptions taking = new() { TimeToLive = TimeToLive, WaitTimeout = Timeout.InfiniteTimeSpan, AttemptsMax = 20 };
         while (await Store.Queues.TakeAsync(Shop.Unbilled, taking, stoppingToken) is { } item)
         {
@@ -79,6 +79,7 @@ internal sealed class BackOffice(IKeyValueStore store, IOptionsMonitor<ShopSetti
         await item.TryCompleteAsync(
             Transaction.When(leadership.Guard, Compare.ModRevision(LastNumber).Equal(last?.ModRevision ?? 0)).Then(
                 Operation.Put(Shop.Invoices + order.Id, new Invoice(number, order.Id, cents, leadership.FencingToken), ShopJson.Default.Invoice),
+                await Store.Queues.PrepareEnqueueAsync(Shipping.Queue, order, ShopJson.Default.Order, cancellationToken: stoppingToken),
                 Operation.Put(LastNumber, number.ToString(CultureInfo.InvariantCulture))),
             stoppingToken);
     }

@@ -20,7 +20,9 @@ internal static class Replica
         {
             options.LogSegmentBytes = 1024 * 1024;
             options.PeerSource = builder.Configuration[PeersFile.Setting] is { } file ? new PeersFile(file) : null;
-        }).AddLiveConfiguration(builder.Configuration).AddQueueMetrics(Shop.Unbilled);
+        }).AddLiveConfiguration(builder.Configuration).AddQueueMetrics(Shop.Unbilled)
+            .AddQueueHandler<Order, Shipping>(Shipping.Queue, ShopJson.Default.Order)
+            .AddJob<SalesReport>("sales-report", TimeSpan.FromSeconds(10), new JobOptions { Timeout = TimeSpan.FromSeconds(5) });
         builder.Services.AddHealthChecks().AddRaftKv();
         builder.Services.AddHostedService<BackOffice>();
         builder.AddShop();

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
+using RaftKv.Client;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
@@ -50,6 +51,17 @@ public sealed partial class OrdersTests
         Assert.Equal(
             Enumerable.Range(1, sold), books["invoices"]!.AsArray().Select(invoice => (int)invoice!["number"]!).Order());
         Assert.Equal(10_000 - sold, (int)books["stock"]!.AsArray().Single(stock => (string?)stock!["item"] == "tea")!["count"]!);
+        await RequireShippedAndReportedAsync(doors[0], sold);
+    }
+
+    private static async Task RequireShippedAndReportedAsync(int port, int sold)
+    {
+        await using RaftKvClient store = new(new RaftKvClientOptions { EndPoints = $"127.0.0.1:{port}", RequestTimeout = Until.Patience });
+        await Until.True(async () => await store.CountAsync(KeyRange.Prefix("parcels/")) == sold, "every order is shipped");
+        Assert.All((await store.RangeAsync(KeyRange.Prefix("parcels/"))).Items, static parcel => Assert.Equal(1, parcel.Version));
+        await Until.True(
+            async () => (await store.GetAsync("report"))?.ValueText.Contains($"{sold} of {sold}", StringComparison.Ordinal) == true,
+            "the job reports all orders");
     }
 
     private static int[] Processes(ShopProcess shop, int replica) =>
