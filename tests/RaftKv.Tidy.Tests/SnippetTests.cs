@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Reflection;
 using System.Text.RegularExpressions;
 using Microsoft.CodeAnalysis;
@@ -5,7 +6,7 @@ using Microsoft.CodeAnalysis.CSharp;
 
 namespace RaftKv.Tidy;
 
-/// <summary>The C# that documents show compiles against the assemblies as they are built now.</summary>
+/// <summary>The C# that documents show compiles against the assemblies as they are built now, also with PublishTrimmed.</summary>
 public sealed partial class SnippetTests
 {
     private const string ImplicitUsings =
@@ -17,6 +18,16 @@ public sealed partial class SnippetTests
         .. ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator)
             .Select(path => MetadataReference.CreateFromFile(path)),
     ];
+
+    // PublishTrimmed adds the last two. A generator cannot see another's output, so an endpoint's type must not depend on a JSON context.
+    private static readonly Type[] Generators =
+    [
+        Load("System.Text.Json.SourceGeneration", "JsonSourceGenerator"),
+        Load("Microsoft.AspNetCore.Http.RequestDelegateGenerator", "RequestDelegateGenerator"),
+        Load("Microsoft.Extensions.Configuration.Binder.SourceGeneration", "ConfigurationBindingGenerator"),
+    ];
+
+    private static readonly CSharpParseOptions Syntax = CSharpParseOptions.Default.WithFeatures([new("InterceptorsNamespaces", "Microsoft")]);
 
     [Fact]
     public void Every_program_that_a_document_shows_compiles()
@@ -40,15 +51,18 @@ public sealed partial class SnippetTests
     {
         CSharpCompilation compilation = CSharpCompilation.Create(
             "Snippet",
-            [CSharpSyntaxTree.ParseText(program), CSharpSyntaxTree.ParseText(ImplicitUsings)],
+            [CSharpSyntaxTree.ParseText(program, Syntax, "Program.cs"), CSharpSyntaxTree.ParseText(ImplicitUsings, Syntax)],
             Platform,
             new CSharpCompilationOptions(OutputKind.ConsoleApplication, nullableContextOptions: NullableContextOptions.Enable));
-        Type json = Assembly.LoadFrom(Path.Combine(AppContext.BaseDirectory, "System.Text.Json.SourceGeneration.dll"))
-            .GetType("System.Text.Json.SourceGeneration.JsonSourceGenerator", throwOnError: true)!;
-        CSharpGeneratorDriver.Create((IIncrementalGenerator)Activator.CreateInstance(json)!)
-            .RunGeneratorsAndUpdateCompilation(compilation, out Compilation generated, out _);
-        return generated.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error).Select(found => found.ToString());
+        IIncrementalGenerator[] generators = [.. Generators.Select(Activator.CreateInstance).Cast<IIncrementalGenerator>()];
+        CSharpGeneratorDriver.Create(generators).WithUpdatedParseOptions(Syntax)
+            .RunGeneratorsAndUpdateCompilation(compilation, out Compilation generated, out ImmutableArray<Diagnostic> skipped);
+        return generated.GetDiagnostics().Where(found => found.Severity == DiagnosticSeverity.Error)
+            .Concat(skipped.Where(found => found.Severity >= DiagnosticSeverity.Warning)).Select(found => found.ToString());
     }
+
+    private static Type Load(string assembly, string generator) =>
+        Assembly.LoadFrom(Path.Combine(AppContext.BaseDirectory, $"{assembly}.dll")).GetType($"{assembly}.{generator}", throwOnError: true)!;
 
     [GeneratedRegex("```csharp\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Snippet();
