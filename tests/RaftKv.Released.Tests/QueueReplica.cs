@@ -10,7 +10,7 @@ internal static class QueueReplica
 {
     public const string Name = "mails";
 
-    public static async Task<KeyValueStore> OpenAsync(string directory, int member, IPEndPoint[] addresses) =>
+    public static async Task<KeyValueStore> OpenAsync(string directory, int member, IPEndPoint[] addresses, TimeProvider? leaseTime = null) =>
         await KeyValueStore.OpenAsync(new KeyValueStoreOptions
         {
             DataDirectory = Path.Combine(directory, $"{member}"),
@@ -18,6 +18,7 @@ internal static class QueueReplica
             Listen = addresses[member],
             Members = addresses.Index().ToDictionary(one => new NodeId(one.Index + 1), one => (EndPoint)one.Item),
             RequestTimeout = TimeSpan.FromMinutes(1),
+            LeaseTimeProvider = leaseTime,
         });
 
     /// <returns>A function that takes <c>take</c>, <c>wait</c>, <c>complete</c>, <c>release</c>, <c>stop</c>, or a value to enqueue.</returns>

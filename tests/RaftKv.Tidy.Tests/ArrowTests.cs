@@ -109,7 +109,8 @@ public sealed class ArrowTests
         "RaftKv.Cli" => ["RaftKv.Hosting.Tests", "RaftKv.Etcd.Tests", "RaftKv.Client.Tests"],
         // The simulations of membership, objects and jobs need the internals of both their project and the simulator.
         "RaftKv.Testing" => ["RaftKv.Node.Tests", "RaftKv.Tests", "RaftKv.Hosting.Tests", "RaftKv.Simulator"],
-        "RaftKv.Hosting" => ["RaftKv.Hosting.Tests", "RaftKv.Simulator"],
+        // The operations on jobs are also tested against replicas of the last release.
+        "RaftKv.Hosting" => ["RaftKv.Hosting.Tests", "RaftKv.Simulator", "RaftKv.Released.Tests"],
         // The backup targets are tested against emulators in network namespaces.
         "RaftKv.Backups.S3" => ["RaftKv.Network.Tests"],
         _ => [$"{project}.Tests"],

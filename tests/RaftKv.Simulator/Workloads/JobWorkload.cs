@@ -162,7 +162,8 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
         JobLedger.Attempt attempt = new(run.DueTime, run.FencingToken, () => replica.IsRunning && !cancel.IsCancellationRequested);
         DateTimeOffset now = replica.Time.GetUtcNow().AddMicroseconds(-replica.Node.Conditions.WallClockErrorMicros);
         DateTimeOffset slowest = app.Replicas.Append(replica).Min(static one => one.Time.GetUtcNow());
-        app.Require(_mayFollowWrongClock || run.DueTime <= now || !IsScheduled(run.DueTime), $"The run for {run.DueTime:O} starts early, at {now:O}.");
+        bool isScheduled = IsScheduled(run.DueTime);
+        app.Require(_mayFollowWrongClock || run.DueTime <= now || !isScheduled, $"The run for {run.DueTime:O} starts early, at {now:O}.");
         _ledger.Start(attempt);
         run.CommitOnCompletion(Transaction.Always(Operation.Put($"{JobLedger.Prefix}{run.DueTime:O}", $"{run.FencingToken}")));
         bool ignoresCancellation = _random.Chance(0.6);
@@ -178,7 +179,7 @@ internal sealed class JobWorkload(SimulatedApplication app, string[] settings) :
             if (!_isFinishing && _random.Chance(0.1))
                 throw new IOException("The job fails.");
             attempt.HasReturned = true;
-            _runsOnTime += _isFinishing && IsScheduled(run.DueTime) && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _schedule ? 1 : 0;
+            _runsOnTime += _isFinishing && isScheduled && slowest - run.DueTime < Period / 4 && run.DueTime.Second % 2 == _schedule ? 1 : 0;
             app.Exercised(Feature.Jobs);
         }
         finally
