@@ -42,6 +42,9 @@ internal static partial class Runbook
     [GeneratedRegex("```console\n(.*?)```", RegexOptions.Singleline)]
     private static partial Regex Block();
 
+    [GeneratedRegex(@"(?<=\S) {2,}")]
+    private static partial Regex ColumnPadding();
+
     /// <summary>One command.</summary>
     /// <param name="Command">What is typed.</param>
     /// <param name="Printed">The lines that it prints.</param>
@@ -49,7 +52,10 @@ internal static partial class Runbook
     {
         /// <summary>Whether a command printed what it is to print.</summary>
         public bool Matches(IReadOnlyList<string> lines) =>
-            lines.Count == Printed.Length && Printed.Zip(lines).All(pair => Regex.IsMatch(pair.Second, Pattern(pair.First)));
+            lines.Count == Printed.Length && Printed.Zip(lines).All(pair => Regex.IsMatch(Unpad(pair.Second), Pattern(Unpad(pair.First))));
+
+        // A column is as wide as its longest cell, and the ports of a test have more digits than those of a document.
+        private static string Unpad(string line) => ColumnPadding().Replace(line, "  ");
 
         private static string Pattern(string printed) => $"^{string.Join(".*", printed.Split(Anything).Select(Regex.Escape))}$";
     }
