@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using RaftKv.Client;
 using RaftKv.Etcd.Tests.Support;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Tests.Support;
 
 namespace RaftKv.Etcd.Tests;
@@ -62,6 +63,29 @@ public sealed partial class ServerToolTests
         {
             await Task.WhenAll(servers.Select(server => server.DisposeAsync().AsTask()));
         }
+    }
+
+    [Long]
+    [Fact]
+    public async Task The_tool_forces_an_erasure_that_waits_for_failing_backups()
+    {
+        using TemporaryFolder folder = new();
+        string backups = Directory.CreateDirectory(Path.Combine(folder.Path, "backups")).FullName;
+        await using TestServer server = await TestServer.StartAsync($"--backup-folder={backups}", "--backup-interval=1s");
+        Task<string> SucceedAsync(params string[] command) => Tool.SucceedAsync([.. command, $"--endpoints={server.Url}"]);
+        async Task<JsonNode> ReportAsync(params string[] command) =>
+            JsonNode.Parse((await Tool.RunAsync([.. command, "-o", "json", $"--endpoints={server.Url}"])).Output)!;
+        await SucceedAsync("put", "customer", "Ada");
+        await Until.True(async () => (await ReportAsync("doctor"))["lastBackupAgeSeconds"] is not null, "the first backup is saved");
+        Directory.Move(backups, $"{backups}-away");
+        await File.WriteAllTextAsync(backups, "a file where the folder should be", Cancel);
+        await SucceedAsync("delete", "customer", "--yes");
+        Assert.NotNull((await ReportAsync("erase", "--yes", "--wait=0"))["pending"]);
+
+        JsonNode forced = await ReportAsync("erase", "--force", "--yes", "--wait=0");
+
+        Assert.Null(forced["pending"]);
+        Assert.True((long)forced["revision"]! > 0);
     }
 
     [Long]

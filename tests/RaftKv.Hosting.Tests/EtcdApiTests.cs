@@ -46,15 +46,8 @@ public sealed class EtcdApiTests
     public async Task Removed_cache_entries_leave_the_history_over_a_client_and_through_a_decorator(bool isRemote, bool isDecorated)
     {
         await using KeyValueStore store = await TestHost.OpenStoreAsync();
-        IPEndPoint address = FreePorts.Pick(1)[0];
-        WebApplicationBuilder builder = WebApplication.CreateBuilder();
-        builder.Logging.ClearProviders();
-        builder.Services.AddSingleton(store).AddEtcdApi();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.ListenEtcd(address));
-        await using WebApplication server = builder.Build();
-        server.MapEtcdApi();
-        await server.StartAsync(TestContext.Current.CancellationToken);
-        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = $"{address}", RequestTimeout = TimeSpan.FromMinutes(1) });
+        await using EtcdPort port = await EtcdPort.OpenAsync(store);
+        await using RaftKvClient client = new(new RaftKvClientOptions { EndPoints = port.Url, RequestTimeout = TimeSpan.FromMinutes(1) });
         IKeyValueStore used = isRemote ? client : store;
         IServiceCollection services = new ServiceCollection().AddOptions().AddSingleton(isDecorated ? new Interposed(used) : used);
         await using ServiceProvider application = new RaftKvBuilder(services).AddDistributedCache().Services.BuildServiceProvider();

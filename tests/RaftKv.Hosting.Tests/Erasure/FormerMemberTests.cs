@@ -10,8 +10,10 @@ namespace RaftKv.Hosting.Tests.Erasure;
 public sealed class FormerMemberTests
 {
     [Long]
-    [Fact]
-    public async Task The_tool_names_a_replica_that_has_shut_down_until_it_is_dismissed()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_tool_names_a_replica_that_has_shut_down_until_it_is_dismissed(bool usesEtcdApi)
     {
         Requires.Tls();
         using TemporaryFolder folder = new();
@@ -19,6 +21,8 @@ public sealed class FormerMemberTests
         (KeyValueStore store, NodeId gone) = (hosts.All[0].Store, hosts.All[3].Store.Status.NodeId);
         await hosts.All[3].Host.StopAsync();
         await Until.True(() => store.Members.List().Count == 3, "the replica has left");
+        await using EtcdPort port = await EtcdPort.OpenAsync(store);
+        string[] cluster = usesEtcdApi ? [$"--endpoints={port.Url}"] : [$"--peers={hosts.Peers}", $"--secret={HttpCluster.Secret}"];
 
         await EraseAsync(1, $"Member {gone} at {hosts.Peers.Split(',')[3]} has left", "--force", "--yes");
         await Until.True(async () => (await store.GetErasureStatusAsync()).Members.All(static member => member.IsDone), "the others are done");
@@ -31,7 +35,7 @@ public sealed class FormerMemberTests
         async Task EraseAsync(int exitCode, string expected, params string[] options)
         {
             using StringWriter output = new();
-            string[] command = ["erase", .. options, $"--peers={hosts.Peers}", $"--secret={HttpCluster.Secret}"];
+            string[] command = ["erase", .. options, .. cluster];
             int ended = await CommandLine.RunAsync("raftkv", command, new Surroundings(output, output, new Hashtable(), default));
             Assert.True(ended == exitCode && output.ToString().Contains(expected, StringComparison.Ordinal), $"Exit code {ended}:\n{output}");
         }
