@@ -29,8 +29,8 @@ internal static class ToolCommands
     /// <returns>The process's exit code.</returns>
     public static async Task<int> RunAsync(string[] args, Surroundings around)
     {
-        // A key or a value may begin with @, which the parser would otherwise treat as a response file.
-        ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) ? new() { ResponseFileTokenReplacer = null } : null;
+        // A key, a value or the name of a queue may begin with @, which the parser would otherwise treat as a response file.
+        ParserConfiguration? literal = KeyCommands.Names.Contains(args[0]) || args[0] == "queues" ? new() { ResponseFileTokenReplacer = null } : null;
         ParseResult parsed = Create(new ToolOutput(around.Output, around.Errors), around.Variables).Parse(args, literal);
         if ((ArgumentCheck.UnknownOption(parsed, args) ?? ArgumentCheck.MisleadingPath(parsed)) is { } mistake)
         {
@@ -81,6 +81,8 @@ internal static class ToolCommands
         KeyCommands.Put(output, new(variables)),
         KeyCommands.Delete(output, new(variables)),
         ObjectCommands.Create(output, () => new(variables)),
+        JobCommands.Create(output, () => new(variables)),
+        QueueCommands.Create(output, () => new(variables)),
         MaintenanceCommands.Compact(output, new(variables)),
         EraseCommand.Create(output, new(variables)),
         MaintenanceCommands.Disarm(output, new(variables)),

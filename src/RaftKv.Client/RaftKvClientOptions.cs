@@ -72,6 +72,9 @@ public sealed class RaftKvClientOptions
     /// <summary>The operating system account that runs <c>raftkv</c>. Servers audit all key requests of a client that reports one.</summary>
     internal string? OperatorAccount { get; set; }
 
+    /// <summary>The operation that all calls of this client are part of, for the servers' audit trail.</summary>
+    internal string? OperatorCommand { get; set; }
+
     internal RaftKvClientOptions Copy() => (RaftKvClientOptions)MemberwiseClone();
 
     internal IEnumerable<string> Mistakes()

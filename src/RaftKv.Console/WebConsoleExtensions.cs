@@ -5,6 +5,8 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using RaftKv.Hosting.Jobs;
+using RaftKv.Hosting.Work;
 using RaftKv.WebConsole.Endpoints;
 using RaftKv.WebConsole.Members;
 
@@ -60,13 +62,15 @@ public static class WebConsoleExtensions
                 ConsoleLog.Open(services.GetRequiredService<ILogger<WebConsoleOptions>>(), may, pattern);
         });
         PageFiles.Map(console);
-        new StatusEndpoint(store, monitor, new ClusterExaminer(store, time), gate).Map(console);
+        WorkOperations work = new(store, time);
+        new StatusEndpoint(store, monitor, new ClusterExaminer(store, new WorkExaminer(work, time), time), gate).Map(console);
         new KeyEndpoints(store, gate).Map(console);
         new WatchEndpoint(store, gate, time, lifetime.ApplicationStopping).Map(console);
         new LeaseEndpoint(store, gate).Map(console);
         new ObjectEndpoints(store, gate).Map(console);
-        new JobEndpoint(store, gate).Map(console);
-        new QueueEndpoints(store, gate).Map(console);
+        new JobEndpoint(new JobOperations(store, time), gate).Map(console);
+        new QueueEndpoints(store, work, gate).Map(console);
+        new WorkEndpoints(work, gate).Map(console);
         new OperatorEndpoints(store, gate, time).Map(console);
         return console;
     }

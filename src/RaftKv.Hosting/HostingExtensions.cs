@@ -7,6 +7,7 @@ using Microsoft.Extensions.Options;
 using RaftKv.Coordination;
 using RaftKv.Hosting.Running;
 using RaftKv.Hosting.Setup;
+using RaftKv.Hosting.Work;
 
 namespace RaftKv.Hosting;
 
@@ -109,6 +110,7 @@ public static class HostingExtensions
         DirectorySlot? slot = DirectorySlot.Count(options) is > 1 and var count ? DirectorySlot.Take(setup.Make(null).DataDirectory!, count) : null;
         options.DataDirectory ??= slot?.Path;
         KeyValueStore store = KeyValueStore.Prepare(setup.Make(logs), opensOnDemand: true);
+        store.Operations.ServeWork = new WorkOperations(store, provider.GetService<TimeProvider>() ?? TimeProvider.System).ServeAsync;
         if (slot is not null)
             _ = store.Completion.ContinueWith(_ => slot.Dispose(), default, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
         return store;

@@ -83,6 +83,13 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
         _ => store.GetErasureStatusAsync(stopping),
     };
 
+    private Task<string> ServeWorkAsync(OperatorRequest request, CancellationToken stopping) =>
+        store.Operations.ServeWork?.Invoke(request, stopping) ?? throw new RaftKvException(
+            $"Member {store.Status.NodeId} was not added with AddRaftKv, which the tool needs for jobs and queues.", WriteOutcome.NotApplied)
+        {
+            Error = RaftKvError.FormatNotSpoken,
+        };
+
     private OperatorResponse Respond(OperatorRequest request, IOperatorConnection connection, CancellationToken stopping)
     {
         switch (request.Operation)
@@ -117,6 +124,8 @@ internal sealed class OperatorService(KeyValueStore store, Func<StoreCopy> begin
                 return BackUp(request, connection, stopping);
             case OperatorRequest.ObjectState or OperatorRequest.ObjectLog or OperatorRequest.ObjectSkip:
                 return ServeObject(request, connection, stopping);
+            case not null when request.IsAboutWork:
+                return new OperatorResponse { Work = ServeWorkAsync(request, stopping).GetAwaiter().GetResult() };
             default:
                 string unknown = $"Member {store.Status.NodeId} runs an older release, which does not know the operation {request.Operation}.";
                 throw new RaftKvException(unknown, WriteOutcome.NotApplied) { Error = RaftKvError.FormatNotSpoken };

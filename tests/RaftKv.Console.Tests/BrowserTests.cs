@@ -11,8 +11,6 @@ namespace RaftKv.WebConsole.Tests;
 [Collection(ShopProcess.Alone)]
 public sealed class BrowserTests
 {
-    private static readonly string[] Names = ["chromium", "chromium-browser", "google-chrome"];
-
     [Fact]
     public async Task The_console_shows_the_cluster_before_during_and_after_a_leader_failure()
     {
@@ -202,52 +200,6 @@ public sealed class BrowserTests
                 Kill(member);
             _client.Dispose();
             _folder.Dispose();
-        }
-    }
-
-    /// <summary>Debian's Chromium, or another one that is installed; none is downloaded.</summary>
-    private sealed class Browser(IPlaywright playwright, IBrowser browser) : IAsyncDisposable
-    {
-        private const float PatienceMilliseconds = 120_000;
-
-        public static bool TakesPictures => Environment.GetEnvironmentVariable("RAFTKV_SCREENSHOTS") == "1";
-
-        public static async Task<Browser> OpenAsync()
-        {
-            string? program = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
-                .SelectMany(folder => Names.Select(name => Path.Combine(folder, name))).FirstOrDefault(File.Exists);
-            Assert.SkipWhen(program is null, "No Chromium is installed; Debian's package is called chromium.");
-            IPlaywright playwright = await Playwright.CreateAsync();
-            Assertions.SetDefaultExpectTimeout(PatienceMilliseconds);
-            return new Browser(playwright, await playwright.Chromium.LaunchAsync(new() { ExecutablePath = program, Timeout = PatienceMilliseconds }));
-        }
-
-        public async Task<IPage> NewPageAsync(int width, int height, bool isDark = false)
-        {
-            IPage page = await browser.NewPageAsync(new()
-            {
-                ViewportSize = new() { Width = width, Height = height },
-                ColorScheme = isDark ? ColorScheme.Dark : ColorScheme.Light,
-                Locale = "en-GB",
-            });
-            page.SetDefaultTimeout(PatienceMilliseconds);
-            return page;
-        }
-
-        public static async Task SaveAsync(IPage page, string name)
-        {
-            if (!TakesPictures)
-                return;
-            string root = AppContext.BaseDirectory;
-            while (!File.Exists(Path.Combine(root, "RaftKv.sln")))
-                root = Path.GetDirectoryName(root)!;
-            await page.ScreenshotAsync(new() { Path = Path.Combine(root, "docs/images", $"{name}.png") });
-        }
-
-        public async ValueTask DisposeAsync()
-        {
-            await browser.DisposeAsync();
-            playwright.Dispose();
         }
     }
 }

@@ -14,6 +14,8 @@ namespace RaftKv.Released.Tests;
 /// <summary>A replica that uses the features together, through the released API only, so that it runs with a release's libraries too.</summary>
 internal sealed partial class FullReplica(IHost host)
 {
+    public const string Secret = "a secret that is long enough";
+
     private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
     private static readonly LockOptions Held = new() { TimeToLive = Hour };
 
@@ -30,6 +32,7 @@ internal sealed partial class FullReplica(IHost host)
                 options.DataDirectory = Path.Combine(directory, $"{member}");
                 (options.Listen, options.Peers) = ($"{addresses[member]}", string.Join<IPEndPoint>(',', addresses));
                 (options.RequestTimeout, options.LogSegmentBytes, options.StoreBytesMax) = (TimeSpan.FromMinutes(1), 1 << 20, 64 << 20);
+                options.SharedSecret = Secret;
                 options.Backup = new BackupOptions { Folder = Path.Combine(directory, "backups"), Interval = TimeSpan.FromSeconds(1) };
             })
             .AddDistributedCache()

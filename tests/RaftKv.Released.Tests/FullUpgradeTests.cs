@@ -1,4 +1,6 @@
+using System.Collections;
 using System.Net;
+using RaftKv.Cli;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
@@ -16,6 +18,7 @@ public sealed class FullUpgradeTests
     [Fact, External]
     public async Task Three_replicas_upgrade_one_by_one_while_all_features_are_in_use()
     {
+        Requires.Tls();
         LibraryContext released = MixedObjectTests.LastRelease();
         using TemporaryFolder folder = new();
         IPEndPoint[] addresses = [.. FreePorts.Pick(3)];
@@ -32,6 +35,7 @@ public sealed class FullUpgradeTests
                 await OrderAsync(replicas);
                 replicas.Add(await FullReplica.StartAsync(folder.Path, member, addresses));
                 await CheckAsync(replicas);
+                await PauseAndResumeAsync(addresses[2], isMixed: member < 2);
                 // The erasure is requested on an old replica, except after the last upgrade.
                 Assert.Equal("complete", await replicas[0]("erase"));
             }
@@ -49,6 +53,26 @@ public sealed class FullUpgradeTests
         await using KeyValueStore restored = await KeyValueStore.OpenAsync(options);
         Assert.Equal(Expected, await FullReplica.CountAsync(restored, restored.OpenObject<ShopReplica.Shop, ShopReplica.Json1>("shop")));
         Assert.Equal(Enumerable.Range(1, _tokens.Count).Select(static order => $"token/{order}").ToHashSet(), _tokens.ToHashSet());
+    }
+
+    // The tool is given the member that is upgraded last, so it must find a member that knows the operations.
+    private static async Task PauseAndResumeAsync(IPEndPoint peer, bool isMixed)
+    {
+        foreach ((string kind, string name) in ((string, string)[])[("jobs", "report"), ("queues", "orders")])
+        {
+            await Until.True(
+                async () => (await RunAsync(kind, "pause", name)).Contains("Warning: ", StringComparison.Ordinal) == isMixed,
+                $"{kind} pause warns only while an old replica runs");
+            await RunAsync(kind, "resume", name);
+        }
+
+        async Task<string> RunAsync(params string[] command)
+        {
+            using StringWriter output = new();
+            string[] line = [.. command, $"--peers={peer}", $"--secret={FullReplica.Secret}"];
+            Assert.True(await CommandLine.RunAsync("raftkv", line, new Surroundings(output, output, new Hashtable(), default)) == 0, $"{output}");
+            return $"{output}";
+        }
     }
 
     private async Task OrderAsync(List<Replica> replicas) =>

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net;
 using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
 using RaftKv.Node;
 using RaftKv.Operations;
 using RaftKv.Raft;
@@ -107,6 +108,27 @@ internal sealed class EmbeddedCluster(IReadOnlyList<EndPoint> named, OperatorAcc
     /// <summary>Runs an operation on a replicated object at a member that responded to the survey.</summary>
     public Task OperateObjectAsync(MemberView member, OperatorRequest request, Stream destination, CancellationToken cancellationToken) =>
         _answered[member.Id].OperateObjectAsync(request, destination, cancellationToken);
+
+    public async Task<WorkResponse> OperateWorkAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        Answer first = await ChooseAsync(cancellationToken).ConfigureAwait(false);
+        Queue<Answer>? others = null;
+        for (Answer? next = first; ;)
+        {
+            try
+            {
+                return await next.Member.OperateWorkAsync(request, cancellationToken).ConfigureAwait(false);
+            }
+            catch (RaftKvException unknown) when (unknown is { Error: RaftKvError.FormatNotSpoken, Outcome: WriteOutcome.NotApplied })
+            {
+                // During a rollout, only the upgraded members know the operation.
+                others ??= new((await AskAllAsync(cancellationToken).ConfigureAwait(false))
+                    .Where(other => other.Status is { Leader: not null } status && status.Member != first.Status!.Member));
+                if (!others.TryDequeue(out next))
+                    throw;
+            }
+        }
+    }
 
     public ValueTask DisposeAsync() => ValueTask.CompletedTask;
 

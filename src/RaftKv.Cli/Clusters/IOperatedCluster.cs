@@ -1,4 +1,5 @@
 using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
 using RaftKv.Operations;
 
 namespace RaftKv.Cli.Clusters;
@@ -48,6 +49,9 @@ internal interface IOperatedCluster : IAsyncDisposable
 
     /// <summary>Returns the progress of the last erasure as <see cref="ErasureJson"/>.</summary>
     Task<string> GetErasureStatusAsync(CancellationToken cancellationToken);
+
+    /// <summary>Runs one of the <see cref="WorkOperations"/> on jobs and queues.</summary>
+    Task<WorkResponse> OperateWorkAsync(OperatorRequest request, CancellationToken cancellationToken);
 
     /// <summary>Clears all alarms, and returns descriptions of those that were active.</summary>
     Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Text.Json;
 using RaftKv.Audit;
+using RaftKv.Hosting.Work;
 using RaftKv.Housekeeping;
 using RaftKv.Node;
 using RaftKv.Node.Transport;
@@ -129,6 +130,14 @@ internal sealed class RemoteMember(EndPoint address, OperatorAccess access)
     public Task OperateObjectAsync(OperatorRequest request, Stream destination, CancellationToken cancellationToken) => RunAsync(
         request, request.Position is null ? WriteOutcome.NotApplied : WriteOutcome.Unknown, takePage: null, piece => destination.Write(piece.Span),
         cancellationToken);
+
+    /// <inheritdoc cref="IOperatedCluster.OperateWorkAsync"/>
+    public async Task<WorkResponse> OperateWorkAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        Task<OperatorResponse> sent =
+            WorkOperations.Changes.Contains(request.Operation) ? WriteAsync(request, cancellationToken) : ReadAsync(request, cancellationToken);
+        return JsonSerializer.Deserialize((await sent.ConfigureAwait(false)).Work!, WorkJson.Default.WorkResponse)!;
+    }
 
     private Task<OperatorResponse> ReadAsync(OperatorRequest request, CancellationToken cancellationToken) =>
         RunAsync(request, WriteOutcome.NotApplied, takePage: null, takePiece: null, cancellationToken);

@@ -1,8 +1,10 @@
 using System.Globalization;
+using RaftKv.Audit;
 using RaftKv.Client;
 using RaftKv.Client.Administration;
 using RaftKv.Diagnostics;
 using RaftKv.Etcd.Clients;
+using RaftKv.Hosting.Work;
 using RaftKv.Operations;
 using MemberKind = RaftKv.Node.MemberKind;
 
@@ -126,6 +128,12 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
 
     public Task<string> GetErasureStatusAsync(CancellationToken cancellationToken) => Any.Administration.GetErasureStatusAsync(cancellationToken);
 
+    public async Task<WorkResponse> OperateWorkAsync(OperatorRequest request, CancellationToken cancellationToken)
+    {
+        await using RaftKvClient client = Connect(string.Join(',', named), new RaftKvClientOptions().RequestTimeout, request.Operation);
+        return await new WorkOperations(client, TimeProvider.System).RunAsync(request, cancellationToken).ConfigureAwait(false);
+    }
+
     public Task<IReadOnlyList<string>> DisarmAsync(CancellationToken cancellationToken) => Any.Administration.DisarmAsync(cancellationToken);
 
     public Task BackupAsync(Stream destination, bool serializable, Action<long, long> progress, CancellationToken cancellationToken) =>
@@ -195,9 +203,11 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
             return _members.TryGetValue(url, out RaftKvClient? known) ? known : _members[url] = Connect(url, StatusPatience);
     }
 
-    private RaftKvClient Connect(string urls, TimeSpan patience) => new(new RaftKvClientOptions
+    private RaftKvClient Connect(string urls, TimeSpan patience, string? command = null) => new(new RaftKvClientOptions
     {
-        OperatorAccount = Audit.AuditEntry.OwnAccount,
+        // Monitoring polls the status of jobs and queues, and its reads would flood the audit trail.
+        OperatorAccount = AuditTrail.IsStatusQuery(command) ? null : AuditEntry.OwnAccount,
+        OperatorCommand = command,
         EndPoints = urls,
         TrustedCaFile = credentials.TrustedRootsFile,
         CertificateFile = credentials.CertificateFile,

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using RaftKv.Cli.Clusters;
 using RaftKv.Cli.Tools;
 using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
 using static RaftKv.Diagnostics.FindingText;
 
 namespace RaftKv.Cli.Live;
@@ -22,18 +23,37 @@ internal static class DoctorCommand
         {
             (ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed) =
                 await new ClusterExamination(cluster, output).RunAsync(!parsed.GetValue(skipsHashes), cancellationToken).ConfigureAwait(false);
-            output.Report(format, Describe(facts, findings, hashed), Lines(facts, findings, hashed));
+            (IReadOnlyList<Finding> stuck, string? workError) = await ExamineWorkAsync(cluster, facts, cancellationToken).ConfigureAwait(false);
+            findings = [.. findings, .. stuck];
+            output.Report(format, Describe(facts, findings, hashed, workError), Lines(facts, findings, hashed, workError));
             return findings.Count == 0 ? 0 : findings.Any(finding => finding.IsCritical) ? Critical : Warnings;
         });
     }
 
-    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed) => new()
+    // A failure here must not hide the findings about the cluster, which often explain it.
+    private static async Task<(IReadOnlyList<Finding> Findings, string? Error)> ExamineWorkAsync(
+        IOperatedCluster cluster, ClusterFacts facts, CancellationToken cancellationToken)
+    {
+        if (facts.FindHealth() is null)
+            return ([], "The cluster has no leader.");
+        try
+        {
+            return ((await cluster.OperateWorkAsync(new(WorkOperations.Status), cancellationToken).ConfigureAwait(false)).Findings!, null);
+        }
+        catch (Exception failure) when (failure is RaftKvException or InvalidRequestException or CompactedException)
+        {
+            return ([], failure.Message);
+        }
+    }
+
+    private static JsonObject Describe(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed, string? workError) => new()
     {
         ["cluster"] = facts.Cluster,
         ["healthy"] = findings.Count == 0,
         ["failuresTolerated"] = facts.FindHealth()?.FailuresTolerated,
         ["lastBackupAgeSeconds"] = facts.FindBackup()?.AgeSeconds,
         ["notExamined"] = List(NotExamined(facts)),
+        ["workNotExamined"] = workError,
         ["hashed"] = List(Hashed(hashed)),
         ["notCompared"] = new JsonArray(
             [.. NotCompared(hashed, facts).Select(one => new JsonObject { ["member"] = one.Member, ["reason"] = one.Reason })]),
@@ -50,6 +70,7 @@ internal static class DoctorCommand
                 ["check"] = finding.Check,
                 ["severity"] = finding.Severity,
                 ["members"] = List(finding.Members),
+                ["subject"] = finding.Subject,
                 ["text"] = finding.Text,
                 ["nextStep"] = finding.NextStep,
             }),
@@ -57,7 +78,7 @@ internal static class DoctorCommand
     };
 
     // Also reports what was not examined, so that "No findings" is not misread as a complete check.
-    private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed)
+    private static IEnumerable<string> Lines(ClusterFacts facts, IReadOnlyList<Finding> findings, ClusterFacts? hashed, string? workError)
     {
         string tolerance = facts.FindHealth() is { } health ? $" and tolerates {Count(health.FailuresTolerated, "failure")}" : "";
         yield return $"Cluster {facts.Cluster} has {Count(facts.Members.Count, "member")}{tolerance}.";
@@ -76,6 +97,8 @@ internal static class DoctorCommand
         };
         foreach (string line in ZoneChecks.Summarize(facts).Concat(ObjectChecks.Summarize(facts)))
             yield return line;
+        if (workError is not null)
+            yield return $"Jobs and queues were not examined. {workError}";
         foreach (Finding finding in findings)
             yield return $"\n{finding.Severity} ({finding.Check}): {finding.Text}\n  Next step: {finding.NextStep}";
         if (findings.Count == 0)

@@ -34,7 +34,8 @@ internal static class KeyText
         return described;
     }
 
-    private static void Add(JsonObject to, string name, ReadOnlySpan<byte> bytes)
+    /// <summary>Adds bytes as text, or in base64 under a name that ends with <c>Base64</c>.</summary>
+    public static void Add(JsonObject to, string name, ReadOnlySpan<byte> bytes)
     {
         if (Utf8.IsValid(bytes))
             to[name] = Encoding.UTF8.GetString(bytes);

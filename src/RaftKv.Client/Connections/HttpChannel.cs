@@ -36,6 +36,8 @@ internal sealed class HttpChannel : IChannel
         _http = new HttpClient(new SizeErrorHandler(handler)) { Timeout = Timeout.InfiniteTimeSpan };
         if (options.OperatorAccount is { } account)
             _http.DefaultRequestHeaders.Add(Audit.AuditEntry.ToolHeader, Uri.EscapeDataString(account));
+        if (options.OperatorCommand is { } command)
+            _http.DefaultRequestHeaders.Add(Audit.AuditEntry.CommandHeader, command);
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             // Pass an HttpClient. With a handler, the channel would manage connections itself, and back off for up to two minutes after a failure.

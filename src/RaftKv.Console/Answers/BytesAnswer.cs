@@ -1,11 +1,12 @@
 using System.Buffers.Text;
 using System.Text;
 using System.Text.Unicode;
+using RaftKv.Hosting;
 
 namespace RaftKv.WebConsole.Answers;
 
 /// <summary>A key or a value for display: as text if it is text, otherwise its first bytes in hexadecimal.</summary>
-internal sealed class BytesAnswer
+internal sealed record BytesAnswer
 {
     private const int HexBytesMax = 64;
 
@@ -30,22 +31,11 @@ internal sealed class BytesAnswer
 
     private static BytesAnswer Of(ReadOnlySpan<byte> bytes, int bytesMax, string? id)
     {
-        ReadOnlySpan<byte> shown = bytes[..EndOfText(bytes, bytesMax)];
+        ReadOnlySpan<byte> shown = bytes[..Utf8Text.CutAt(bytes, bytesMax)];
         if (Utf8.IsValid(shown) && !HasControls(shown))
             return new BytesAnswer { Text = Encoding.UTF8.GetString(shown), Length = bytes.Length, IsCut = shown.Length < bytes.Length, Id = id };
         shown = bytes[..Math.Min(bytes.Length, HexBytesMax)];
         return new BytesAnswer { Hex = Convert.ToHexStringLower(shown), Length = bytes.Length, IsCut = shown.Length < bytes.Length, Id = id };
-    }
-
-    // Returns a cut-off position that does not split a UTF-8 character.
-    private static int EndOfText(ReadOnlySpan<byte> bytes, int bytesMax)
-    {
-        if (bytes.Length <= bytesMax)
-            return bytes.Length;
-        int end = bytesMax;
-        while (end > 0 && end > bytesMax - 4 && (bytes[end] & 0xC0) == 0x80)
-            end--;
-        return end;
     }
 
     private static bool HasControls(ReadOnlySpan<byte> text)

@@ -1,19 +1,24 @@
+using RaftKv.Hosting.Work;
+
 namespace RaftKv.WebConsole.Answers;
 
-/// <summary>The queues that an application has registered.</summary>
-/// <param name="Queues">The first queues, by name.</param>
-/// <param name="HasMore">Whether further queues are not listed.</param>
-internal sealed record QueuesAnswer(IReadOnlyList<QueueAnswer> Queues, bool HasMore);
-
-/// <summary>A queue's status.</summary>
-internal sealed record QueueAnswer(string Name, long Depth, long Ready, double? OldestSeconds, long DeadLetters)
+/// <summary>A queue's figures, and its first dead letters.</summary>
+internal sealed record QueueAnswer : QueueSummary
 {
-    /// <summary>The first dead letters, if this queue alone was requested.</summary>
-    public IReadOnlyList<DeadLetterAnswer>? Letters { get; init; }
+    public QueueAnswer(QueueSummary queue)
+        : base(queue)
+    {
+    }
+
+    public IReadOnlyList<ItemAnswer> Letters { get; set; } = [];
 }
 
-/// <summary>A dead letter, with the beginning of its value.</summary>
-internal sealed record DeadLetterAnswer(string Id, BytesAnswer Value, int Attempts, string? Reason);
+/// <summary>A page of a queue's items. <c>Next</c> continues the listing, and is null on the last page.</summary>
+internal sealed record ItemsAnswer(IReadOnlyList<ItemAnswer> Items, string? Next);
+
+/// <summary>An item, with the beginning of its value.</summary>
+internal sealed record ItemAnswer(
+    string Id, BytesAnswer Value, int Attempts, string? Reason, string? Replica, DateTimeOffset? Since, DateTimeOffset? DueTime, bool IsHung);
 
 /// <summary>The dead letter to requeue or delete.</summary>
 internal sealed record DeadLetterParameters(string? Queue, string? Id);

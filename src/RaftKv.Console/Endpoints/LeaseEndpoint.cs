@@ -2,7 +2,9 @@ using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
+using RaftKv.Coordination;
 using RaftKv.Diagnostics;
+using RaftKv.Hosting.Jobs;
 using RaftKv.Leases;
 using RaftKv.Raft;
 using RaftKv.WebConsole.Answers;
@@ -18,6 +20,7 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
     private const int PreviewBytes = 160;
 
     private static readonly byte[] Shared = "shared"u8.ToArray();
+    private static readonly ReadOptions Local = new() { Serializable = true };
 
     public void Map(RouteGroupBuilder console) => console.MapGet("api/leases", gate.Read(SendAsync));
 
@@ -36,7 +39,8 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
             leases.Add(Describe(lease, shown, instances[id].FirstOrDefault()));
             foreach (ReadOnlyMemory<byte> key in shown.Where(key => NameLength(key.Span, id) > 0))
             {
-                if (await store.GetAsync(key, new ReadOptions { Serializable = true }, context.RequestAborted).ConfigureAwait(false) is { } place)
+                if (!await BelongsToWorkAsync(key[..NameLength(key.Span, id)], context.RequestAborted).ConfigureAwait(false)
+                    && await store.GetAsync(key, Local, context.RequestAborted).ConfigureAwait(false) is { } place)
                     places.Add(place);
             }
         }
@@ -62,6 +66,16 @@ internal sealed class LeaseEndpoint(KeyValueStore store, ConsoleGate gate)
         KeyCount = lease.Keys.Count,
         Keys = [.. shown.Take(KeysMax).Select(static key => BytesAnswer.OfKey(key.Span))],
     };
+
+    // A job's replicas, and a queue's idle consumers of release 0.3, have keys like those of a lock. The pages for jobs and queues show them.
+    private async Task<bool> BelongsToWorkAsync(ReadOnlyMemory<byte> lockName, CancellationToken cancellationToken)
+    {
+        const string Takers = "/takers";
+        string name = Encoding.UTF8.GetString(lockName.Span);
+        return name.EndsWith(Takers, StringComparison.Ordinal)
+            ? await store.GetAsync(QueueKeys.NameRoot + name[..^Takers.Length], Local, cancellationToken).ConfigureAwait(false) is not null
+            : name.StartsWith(JobKeys.Root, StringComparison.Ordinal);
+    }
 
     // Returns the length of the name in a key of the form name/lease, or 0 for any other key.
     private static int NameLength(ReadOnlySpan<byte> key, long lease)

@@ -21,6 +21,11 @@ internal sealed class StatusEndpoint(KeyValueStore store, ClusterMonitor monitor
         bool mayWrite = await gate.MayWriteAsync(context).ConfigureAwait(false);
         if (!await ObjectEndpoints.MayReadAsync(gate, context).ConfigureAwait(false))
             examination = examination with { Findings = ObjectEndpoints.Redact(examination) };
+        ConfidentialKeys hidden = await gate.HiddenFromAsync(context).ConfigureAwait(false);
+        examination = examination with
+        {
+            Findings = [.. examination.Findings.Where(found => found.Subject is null || WorkAccess.IsListed(found.Check, found.Subject, hidden))],
+        };
         await ConsoleGate.SendAsync(context, Describe(examination, mayWrite), ConsoleJson.Default.StatusAnswer).ConfigureAwait(false);
     }
 

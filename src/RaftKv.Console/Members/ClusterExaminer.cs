@@ -3,7 +3,7 @@ using RaftKv.Diagnostics;
 namespace RaftKv.WebConsole.Members;
 
 /// <summary>Collects and diagnoses the members' facts on demand. All open pages share the result.</summary>
-internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
+internal sealed class ClusterExaminer(KeyValueStore store, WorkExaminer work, TimeProvider time)
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
@@ -35,7 +35,9 @@ internal sealed class ClusterExaminer(KeyValueStore store, TimeProvider time)
         lock (_lock)
             earlier = _recent.FindLast(examination => time.GetElapsedTime(examination.EndedAt) >= Diagnosis.LagInterval)?.Facts;
         ClusterFacts facts = ClusterFacts.Parse(await store.Diagnostics.CollectAsync(withHashes: false).ConfigureAwait(false));
-        Examination made = new(facts, Diagnosis.Of(facts, earlier), time.GetTimestamp());
+        // Without a leader all work waits, which the finding about the quorum explains.
+        IReadOnlyList<Finding> stuck = store.Status is { Leader: not null, Fault: null } ? await work.GetAsync().ConfigureAwait(false) : [];
+        Examination made = new(facts, [.. Diagnosis.Of(facts, earlier), .. stuck], time.GetTimestamp());
         lock (_lock)
             _recent.Add(made);
         return made;

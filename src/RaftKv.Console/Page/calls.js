@@ -38,12 +38,12 @@ export function write(path, order) {
     });
 }
 
-export function tell(text) {
+export function tell(text, seconds = 8) {
     const notice = document.getElementById("notice");
     notice.textContent = text;
     notice.hidden = false;
     clearTimeout(hiding);
-    hiding = setTimeout(() => { notice.hidden = true; }, 8000);
+    hiding = setTimeout(() => { notice.hidden = true; }, seconds * 1000);
 }
 
 export function confirm(title, text, yes) {
@@ -61,7 +61,9 @@ export async function carryOut(control, work) {
     control.disabled = true;
     try {
         const done = await work();
-        if (done?.text)
+        if (done?.notice)
+            tell(`${done.text} Warning: ${done.notice}`, 30);
+        else if (done?.text)
             tell(done.text);
         return done;
     } catch (failed) {

@@ -54,14 +54,23 @@ export function size(bytes) {
 export const milliseconds = time =>
     time >= 1000 ? `${(time / 1000).toFixed(1)} s` : `${time < 1 ? time.toFixed(2) : time < 100 ? time.toFixed(1) : Math.round(time)} ms`;
 
-// Replaces only the children that changed, so that text stays selected and screen readers do not repeat it.
+export function age(seconds) {
+    const [unit, length] = [["days", 86_400], ["h", 3600], ["min", 60]].find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
+    return `${Math.floor(Math.max(0, seconds) / length)} ${unit}`;
+}
+
+const isContainer = node => ["SECTION", "UL", "TABLE", "TBODY", "TR"].includes(node.nodeName);
+
+// Replaces only the children that changed, so that text stays selected, buttons keep the focus, and screen readers repeat nothing.
 export function refill(parent, children) {
     const present = parent.childNodes;
     const nodes = children.map(child => typeof child === "string" ? document.createTextNode(child) : child);
     if (nodes.length !== present.length)
         return parent.replaceChildren(...nodes);
     nodes.forEach((node, at) => {
-        if (!node.isEqualNode(present[at]))
+        if (isContainer(node) && node.cloneNode().isEqualNode(present[at].cloneNode()))
+            refill(present[at], [...node.childNodes]);
+        else if (!node.isEqualNode(present[at]))
             present[at].replaceWith(node);
     });
 }

@@ -1,78 +1,120 @@
-import { button, count, data, element, refill, table } from "./dom.js";
-import { carryOut, confirm, read, write } from "./calls.js";
+import { age, button, count, data, element, noted, table } from "./dom.js";
+import { read } from "./calls.js";
+import { action, actions, badge, loader, quiet, time } from "./work.js";
 
-const columns = ["Queue", "Depth", "Ready", "Oldest ready item", "Dead letters"];
-const quiet = text => element("p", { class: "quiet" }, text);
 const linkTo = name => `#/queues/${encodeURIComponent(name)}`;
+const since = item => item.since ? time(item.since) : "unknown";
 
-// Lists the registered queues, or shows the named one with its dead letters.
+// Rows move while the page refreshes, so each question names its item.
+const about = (item, title, text) => [title, `${text} Item: ${item.value.text ?? item.id}`];
+const remove = (path, target, item) => action("Delete", path, target, about(item, "Delete the item?", "It is deleted permanently."), "danger");
+const retryOrRemove = effect => (name, item) => [
+    action("Retry now", "item-retry", { name, id: item.id }, about(item, "Deliver the item now?", effect)),
+    remove("item-delete", { name, id: item.id }, item),
+];
+
+// The lists of a queue's page, by the state of their items.
+const lists = {
+    running: {
+        title: "Running",
+        column: "Started",
+        when: item => noted(element("span", {}, since(item), " ", item.isHung ? badge("Hung", "bad") : null), item.replica && `on ${item.replica}`),
+        controls: retryOrRemove("Its running handler is canceled. Effects outside the store may be repeated."),
+    },
+    delayed: {
+        title: "Delayed",
+        column: "Due",
+        when: item => noted(item.dueTime ? time(item.dueTime) : "unknown", item.since && `delayed since ${since(item)}`),
+        controls: retryOrRemove("The rest of its delay is skipped."),
+    },
+    dead: {
+        title: "Dead letters",
+        column: "Failed",
+        when: since,
+        noReason: "The consumer crashed or released the item.",
+        controls: (queue, item) =>
+            [action("Requeue", "queue/requeue", { queue, id: item.id }), remove("queue/delete", { queue, id: item.id }, item)],
+    },
+};
+
+// Lists the registered queues, or shows the named one with its items.
 export function queuesView(main, argument, status) {
     const name = decodeURIComponent(argument);
     const field = element("input", { type: "text", autocomplete: "off", spellcheck: "false", name: "queue", value: name });
     const form = element(
         "form", { class: "fields", onsubmit: event => { event.preventDefault(); location.hash = linkTo(field.value); } },
         element("label", {}, "Queue name", field), element("button", { type: "submit" }, "Show"));
-    const list = element("section", {}, quiet("Reading…"));
-    main.append(element("h1", {}, "Queues"), form, list);
-    let isLoading = false;
-
-    async function load(newest) {
-        status = newest ?? status;
-        if (isLoading)
-            return;
-        isLoading = true;
-        try {
-            refill(list, name ? describeOne(await read("queue", { name }), status?.mayWrite) : describeAll(await read("queues")));
-        } catch (failed) {
-            refill(list, [element("p", { class: "bad" }, failed.message)]);
-        } finally {
-            isLoading = false;
-        }
-    }
-
-    load();
-    return { update: load };
+    const summary = element("section", { class: "work" });
+    main.append(element("h1", {}, "Queues"), form, summary);
+    const loaders = [
+        loader(summary, async () => describeAll(name ? { queues: [await read("queue", { name })] } : await read("queues"), status?.mayWrite)),
+        ...name ? Object.keys(lists).map(state => itemList(main, name, state, status?.mayWrite)) : [],
+    ];
+    const update = () => loaders.forEach(load => load());
+    update();
+    return { update };
 }
 
-function describeAll({ queues, hasMore }) {
+// The last cell of each row holds its buttons.
+const tableFor = (mayWrite, columns, rows) =>
+    mayWrite ? table([...columns, "Actions"], rows) : table(columns, rows.map(cells => cells.slice(0, -1)));
+
+function describeAll({ queues, hasMore }, mayWrite) {
     return [
-        queues.length === 0 ? quiet("No queue is registered. Enter a name, or call AddQueueMetrics.") : table(columns, queues.map(describe)),
-        ...hasMore ? [quiet("More queues are not listed.")] : [],
+        queues.length === 0
+            ? quiet("No queue is registered. Enter a name, or call AddQueueMetrics.")
+            : tableFor(mayWrite, ["Queue", "Status", "Depth", "Ready", "Running", "Delayed", "Dead letters"], queues.map(describe)),
+        hasMore && quiet("More queues are not listed."),
     ];
 }
 
-function describeOne(queue, mayWrite) {
-    const rows = queue.letters.map(letter => [
-        element("span", { title: letter.id }, data(letter.value)),
-        count(letter.attempts),
-        letter.reason ?? "The consumer crashed or released the item.",
-        mayWrite ? actions(queue.name, letter.id) : "",
-    ]);
-    return [
-        table(columns, [describe(queue)]),
-        element("h2", {}, "Dead letters"),
-        rows.length === 0 ? quiet("The queue has no dead letters.") : table(["Value", "Attempts", "Reason", "Actions"], rows),
-        ...queue.deadLetters > rows.length ? [quiet("More dead letters are not listed.")] : [],
-    ];
+function stateOf(queue) {
+    const consumers = `consumers: ${count(queue.consumers)}`;
+    if (queue.isPaused)
+        return noted(badge("Paused", "warning"), queue.hasOlderConsumers ? "Consumers with RaftKv 0.3 ignore the pause." : consumers);
+    if (queue.isUnconsumed)
+        return noted(badge("No consumer", "bad"), "Start a replica with a handler.");
+    const needsAttention = queue.hung > 0 || queue.failing > 0 || queue.deadLetters > 0;
+    return noted(needsAttention ? badge("Needs attention", "bad") : badge(queue.depth > 0 ? "Active" : "Idle", "good"), consumers);
 }
 
-function actions(queue, id) {
-    const remove = async () => await confirm("Delete the dead letter?", "The item is deleted permanently.", "Delete")
-        ? write("queue/delete", { queue, id })
-        : null;
-    return [
-        button("Requeue", event => carryOut(event.target, () => write("queue/requeue", { queue, id }))),
-        " ",
-        button("Delete", event => carryOut(event.target, remove), "danger"),
-    ];
-}
-
-function describe({ name, depth, ready, oldestSeconds, deadLetters }) {
+function describe(queue) {
+    const { name, ready, oldestSeconds, hung, deadLetters } = queue;
+    const bad = text => element("span", { class: "bad" }, text);
     return [
         element("a", { href: linkTo(name) }, name),
-        count(depth),
-        count(ready),
-        ready === 0 ? "none" : oldestSeconds === undefined ? "unknown" : `${count(Math.round(oldestSeconds))} s`,
-        element("span", { class: deadLetters > 0 ? "bad" : null }, count(deadLetters)),
+        stateOf(queue),
+        count(queue.depth),
+        noted(count(ready), ready > 0 && oldestSeconds !== undefined && `oldest: ${age(oldestSeconds)}`),
+        noted(count(queue.running), hung > 0 && bad(`${count(hung)} hung`)),
+        noted(count(queue.delayed), queue.failing > 0 && bad(`${count(queue.failing)} failing`)),
+        deadLetters > 0 ? bad(count(deadLetters)) : "0",
+        actions(
+            deadLetters > 0 && action("Requeue all", "queue-requeue-all", { name }, ["Requeue all dead letters?", "Each is delivered again."]),
+            queue.isPaused ? action("Resume", "queue-resume", { name }) : action("Pause", "queue-pause", { name })),
     ];
+}
+
+// Adds the section for one state, and returns the function that refreshes it.
+function itemList(main, name, state, mayWrite) {
+    const list = lists[state];
+    const content = element("div");
+    main.append(element("section", { class: "work", "data-state": state }, element("h2", {}, list.title), content));
+    const cursors = [];
+    let next;
+    const load = loader(content, async () => {
+        const page = await read("queue/items", { name, state, after: cursors.at(-1) });
+        next = page.next;
+        const rows = page.items.map(item => [
+            noted(data(item.value), item.id), list.when(item), count(item.attempts), item.reason ?? list.noReason,
+            actions(...list.controls(name, item)),
+        ]);
+        return [
+            rows.length === 0 ? quiet("No items.") : tableFor(mayWrite, ["Item", list.column, "Attempts", "Reason"], rows),
+            (next || cursors.length > 0) && actions(
+                cursors.length > 0 && button("Previous page", () => { cursors.pop(); load(); }),
+                next && button("Next page", () => { if (next !== cursors.at(-1)) cursors.push(next); load(); })),
+        ];
+    });
+    return load;
 }

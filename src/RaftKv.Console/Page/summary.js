@@ -1,5 +1,5 @@
 // The summary: the cluster's health, its problems and the next steps.
-import { count, element } from "./dom.js";
+import { age, count, element } from "./dom.js";
 
 export const leaderOf = status => status.members.find(member => member.role === "Leader");
 
@@ -26,7 +26,14 @@ function describe(finding) {
     return element(
         "li", { "data-check": finding.check },
         element("span", { class: `badge ${finding.isCritical ? "bad" : "warning"}` }, finding.isCritical ? "Critical" : "Warning"),
-        element("div", {}, element("p", {}, finding.text), element("p", { class: "step" }, element("b", {}, "Next step: "), ...step)));
+        element("div", {}, element("p", {}, finding.text), element("p", { class: "step" }, element("b", {}, "Next step: "), ...step)),
+        linkOf(finding));
+}
+
+function linkOf({ check, subject }) {
+    if (subject === undefined)
+        return null;
+    return element("a", { href: check === "job" ? "#/jobs" : `#/queues/${encodeURIComponent(subject)}` }, `Show the ${check}`);
 }
 
 export function tiles(status) {
@@ -51,11 +58,6 @@ function backup(last) {
         : last.ageSeconds === undefined ? "The first backup is pending"
         : `Up to revision ${count(last.revision)}`;
     return tile("Last backup", last.ageSeconds === undefined ? "None yet" : `${age(last.ageSeconds)} ago`, note, state);
-}
-
-function age(seconds) {
-    const [unit, length] = [["days", 86_400], ["h", 3600], ["min", 60]].find(([, each]) => seconds >= 2 * each) ?? ["s", 1];
-    return `${Math.floor(Math.max(0, seconds) / length)} ${unit}`;
 }
 
 function tile(name, value, note, state = null) {

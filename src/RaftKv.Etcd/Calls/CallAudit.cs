@@ -142,6 +142,7 @@ internal sealed class CallAudit(KeyValueStore store, Access access, ILoggerFacto
             Account = account is null ? null : Uri.UnescapeDataString(account),
             IsKeyWrite = isKeyWrite,
         };
+        entry.Target.AddText("command", Encoding.UTF8.GetBytes(context.Header(AuditEntry.CommandHeader) ?? ""));
         if (request is IMessage message)
             AddFields(entry.Target, message, "");
         return entry;

@@ -9,6 +9,9 @@ internal sealed class AuditEntry(string via, string action, string remote)
     /// <summary>The header with which <c>raftkv</c> marks its calls of the etcd API. Its value is <see cref="Account"/>, URI-escaped.</summary>
     public const string ToolHeader = "raftkv-operator";
 
+    /// <summary>The header with the operation on a job or queue that a call of <c>raftkv</c> is part of. Servers see only its keys.</summary>
+    public const string CommandHeader = "raftkv-command";
+
     /// <summary>The key in an HTTP request's items for the name of a user who has logged in outside ASP.NET Core's authentication.</summary>
     public static readonly object UserItem = new();
 

@@ -19,7 +19,7 @@ internal sealed class AuditTarget
     private static readonly HashSet<string> KeyFields = ["key", "end", "range_end", "key_prefix", "prefix"];
 
     private static readonly HashSet<string> NameFields =
-        [.. KeyFields, "name", "user", "role", "queue", "id", "object", "position", "address", "peerURLs", "version"];
+        [.. KeyFields, "name", "user", "role", "queue", "id", "object", "position", "address", "peerURLs", "version", "state", "command"];
 
     // The fields of the entry itself. A request's field of the same name gets a prefix, so that it is not mistaken for the caller's.
     private static readonly HashSet<string> EntryFields = ["user", "account", "remote", "via", "member", "reason"];

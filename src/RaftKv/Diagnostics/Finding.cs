@@ -8,6 +8,9 @@ namespace RaftKv.Diagnostics;
 /// <param name="NextStep">What to do, with commands and settings between backticks.</param>
 internal sealed record Finding(string Check, bool IsCritical, IReadOnlyList<string> Members, string Text, string NextStep)
 {
+    /// <summary>The name of the job or queue concerned, or null.</summary>
+    public string? Subject { get; init; }
+
     public string Severity => IsCritical ? "critical" : "warning";
 }
 
@@ -26,4 +29,6 @@ internal static class Checks
     public const string Backup = "backup";
     public const string Object = "object";
     public const string Zone = "zone";
+    public const string Job = "job";
+    public const string Queue = "queue";
 }

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace RaftKv.Operations;
 
 /// <summary>An operator's request, sent as JSON. Each connection carries one request. A member ignores fields that it does not know.</summary>
@@ -57,6 +59,25 @@ internal sealed record OperatorRequest(string Operation)
 
     /// <summary>The position of a command in the object's log.</summary>
     public string? Position { get; init; }
+
+    /// <summary>Whether the operation is about jobs or queues, and so goes to <see cref="StoreOperations.ServeWork"/>.</summary>
+    [JsonIgnore]
+    public bool IsAboutWork => Operation?.Split('-')[0] is "work" or "job" or "queue" or "item";
+
+    /// <summary>The name of a job or a queue.</summary>
+    public string? Name { get; init; }
+
+    /// <summary>The ID of a queue's item.</summary>
+    public string? Id { get; init; }
+
+    /// <summary>The state of the items to list.</summary>
+    public string? State { get; init; }
+
+    /// <summary>Where the previous page of items ended.</summary>
+    public string? After { get; init; }
+
+    /// <summary>The run to cancel, or null for the current one.</summary>
+    public long? FencingToken { get; init; }
 
     /// <summary>The operating system account that runs the tool, for the audit trail.</summary>
     public string? Account { get; init; }

@@ -28,6 +28,9 @@ internal sealed record OperatorResponse
     /// <summary>The progress of an erasure, as JSON.</summary>
     public string? Erasure { get; init; }
 
+    /// <summary>The response about jobs or queues, as JSON.</summary>
+    public string? Work { get; init; }
+
     public long Revision { get; init; }
 
     /// <summary>The number of keys that were counted or deleted, or the size of a backup in bytes.</summary>

@@ -20,6 +20,9 @@ public sealed class StoreOperations
 
     internal string? Zone { get; init; }
 
+    /// <summary>Serves requests about jobs and queues, and returns JSON. RaftKv.Hosting sets it, because both are built on the store.</summary>
+    internal Func<OperatorRequest, CancellationToken, Task<string>>? ServeWork { get; set; }
+
     /// <summary>Returns the status of this member and its cluster. It is at most one tick old.</summary>
     public MemberStatus GetStatus()
     {

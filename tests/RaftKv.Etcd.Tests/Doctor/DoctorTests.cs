@@ -33,7 +33,9 @@ public abstract partial class DoctorTests
         while (!examining.IsCompleted && await pace.WaitForNextTickAsync())
             await Task.WhenAll(Enumerable.Range(0, 4).Select(writer => cluster.TryPutAsync($"k{writer}")));
 
-        Assert.Matches(@"^Cluster \w+ has 3 members and tolerates 1 failure\.\nHashed: members .*\nNo backups are set up\.\n\nNo findings\.", atRest);
+        string work = cluster is ExaminedApplication ? @"Jobs and queues were not examined\. .*AddRaftKv.*\n" : "";
+        Assert.Matches(
+            $@"^Cluster \w+ has 3 members and tolerates 1 failure\.\nHashed: members .*\nNo backups are set up\.\n{work}\nNo findings\.", atRest);
         Assert.True((bool)JsonNode.Parse(await examining)!["healthy"]!);
     }
 

@@ -6,4 +6,5 @@ namespace RaftKv.Coordination;
 /// <param name="Running">The items that consumers hold.</param>
 /// <param name="Overdue">The running items for which <see cref="QueueItemInfo.IsOverdue"/> is true.</param>
 /// <param name="OldestStart">When the oldest running attempt began.</param>
-internal sealed record QueueActivity(int Consumers, bool HasOlderConsumers, long Running, long Overdue, DateTimeOffset? OldestStart);
+/// <param name="Failing">The items that are still retried after five or more attempts. Only the head of a long queue is read.</param>
+internal sealed record QueueActivity(int Consumers, bool HasOlderConsumers, long Running, long Overdue, DateTimeOffset? OldestStart, int Failing);

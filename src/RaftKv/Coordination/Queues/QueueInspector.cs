@@ -7,6 +7,7 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
 {
     private const int LimitMax = 1000;
     private const int ParallelReadsMax = 16;
+    private const int FailingAttemptsMin = 5;
 
     private static readonly RangeOptions FirstKeys = new() { KeysOnly = true, Limit = 100 };
     private static readonly RangeOptions Page = new() { Limit = 1000 };
@@ -32,14 +33,16 @@ internal sealed class QueueInspector(QueueContext context, QueueKeys keys)
     {
         RangeOptions count = new() { CountOnly = true };
         Transaction read = Transaction.Always(
-            Operation.Range(keys.Handlers.All, count), Operation.Range(keys.Waiting.All, count), Operation.Range(keys.Takers, Page));
+            Operation.Range(keys.Handlers.All, count), Operation.Range(keys.Waiting.All, count), Operation.Range(keys.Takers, Page),
+            Operation.Range(keys.Attempts.All, Page));
         RangeResult[] found = [.. (await Store.TransactAsync(read, cancellationToken).InPlace()).Results.Cast<RangeResult>()];
         int older = found[2].Items.Count(ContenderKey.Is);
         List<(string Id, ClaimRecord Claim)> running = await FindAsync(QueueItemState.Running, null, int.MaxValue, cancellationToken).InPlace();
         DateTimeOffset now = context.Now;
         return new QueueActivity(
             (int)Math.Max(found[0].Count, found[1].Count) + older, older > 0 || running.Any(static one => one.Claim.Since is null), running.Count,
-            running.Count(one => now > one.Claim.Until), running.Min(static one => one.Claim.Since));
+            running.Count(one => now > one.Claim.Until), running.Min(static one => one.Claim.Since),
+            found[3].Items.Count(pair => ItemId.IsValid(keys.Attempts.IdOf(pair)) && AttemptRecord.Read(pair).Count >= FailingAttemptsMin));
     }
 
     public async ValueTask<QueueItemPage> ListAsync(QueueItemState state, string? after, int limit, CancellationToken cancellationToken)

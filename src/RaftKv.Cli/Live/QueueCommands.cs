@@ -1,0 +1,123 @@
+using System.CommandLine;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using RaftKv.Cli.Clusters;
+using RaftKv.Cli.Tools;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting;
+using RaftKv.Hosting.Work;
+using RaftKv.Operations;
+
+namespace RaftKv.Cli.Live;
+
+/// <summary><c>raftkv queues</c>: lists and controls queues and their items.</summary>
+internal static class QueueCommands
+{
+    private const int PreviewBytes = 48;
+
+    private static readonly string[] QueueColumns =
+        ["name", "status", "consumers", "ready", "oldest", "running", "hung", "delayed", "failing", "dead"];
+    private static readonly string[] ItemColumns = ["id", "attempts", "since", "due", "replica", "hung", "value", "reason"];
+
+    private static readonly WorkCommand[] Changes =
+    [
+        new("pause", WorkOperations.QueuePause, "deliver no further items"),
+        new("resume", WorkOperations.QueueResume, "end a pause"),
+        new("retry", WorkOperations.ItemRetry, "make a delayed, dead or running item ready now; a running handler is canceled"),
+        new("delete", WorkOperations.ItemDelete, "delete an item", "The item is deleted permanently."),
+        new("requeue", WorkOperations.QueueRequeue, "requeue all dead letters", "All dead letters of the queue are delivered again."),
+    ];
+
+    public static Command Create(ToolOutput output, Func<ClusterOptions> options)
+    {
+        Command command = new("queues", "list and pause queues, and retry or delete their items")
+        {
+            List(output, options()),
+            Items(output, options(), "running", "list the items that are being handled"),
+            Items(output, options(), "delayed", "list the items that wait for a retry or for their due time"),
+            Items(output, options(), "dead", "list the dead letters"),
+        };
+        foreach (WorkCommand change in Changes)
+            command.Add(change.Create(output, options()));
+        return command;
+    }
+
+    private static Command List(ToolOutput output, ClusterOptions options)
+    {
+        Argument<string?> name = new("name") { Description = "one queue, which need not be registered", Arity = ArgumentArity.ZeroOrOne };
+        return options.Bind(new Command("list", "show every registered queue") { name }, async (cluster, parsed, format, cancellationToken) =>
+        {
+            OperatorRequest request = new(WorkOperations.QueueStatus) { Name = parsed.GetValue(name) };
+            QueueList list = (await cluster.OperateWorkAsync(request, cancellationToken).ConfigureAwait(false)).Queues!;
+            if (format == "json" || list.Queues.Count == 0)
+            {
+                output.Report(format, JsonSerializer.SerializeToNode(list, WorkJson.Default.QueueList)!.AsObject(), "No queue is registered.");
+                return;
+            }
+            output.Table([.. list.Queues.Select(Describe)], QueueColumns);
+            if (list.HasMore)
+                output.WriteLine("More queues are not listed.");
+        });
+    }
+
+    private static Command Items(ToolOutput output, ClusterOptions options, string state, string description)
+    {
+        Argument<string> name = new("name") { Description = "the queue's name" };
+        Option<int> limit = new("--limit") { Description = "the most items to list, up to 1000", DefaultValueFactory = static _ => 50 };
+        Option<string?> after = new("--after") { Description = "continue after the previous page" };
+        return options.Bind(new Command(state, description) { name, limit, after }, async (cluster, parsed, format, cancellationToken) =>
+        {
+            OperatorRequest request = new(WorkOperations.QueueItems)
+            {
+                Name = parsed.GetValue(name), State = state, Limit = parsed.GetValue(limit), After = parsed.GetValue(after),
+            };
+            ItemList page = (await cluster.OperateWorkAsync(request, cancellationToken).ConfigureAwait(false)).Items!;
+            if (format == "json")
+            {
+                output.Report(format, new JsonObject { ["items"] = new JsonArray([.. page.Items.Select(ToJson)]), ["next"] = page.Next });
+                return;
+            }
+            if (page.Items.Count == 0)
+                output.WriteLine($"No {state} items.");
+            else
+                output.Table([.. page.Items.Select(Describe)], ItemColumns);
+            if (page.Next is not null)
+                output.WriteLine($"For the next page, add --after {page.Next}");
+        });
+    }
+
+    private static JsonObject Describe(QueueSummary queue) => new()
+    {
+        ["name"] = queue.Name,
+        ["status"] = queue.IsPaused ? "paused" : queue.IsUnconsumed ? "unconsumed" : "active",
+        ["consumers"] = queue.Consumers,
+        ["ready"] = queue.Ready,
+        ["oldest"] = queue is { Ready: > 0, OldestSeconds: { } seconds } ? FindingText.Span(TimeSpan.FromSeconds(seconds)) : null,
+        ["running"] = queue.Running,
+        ["hung"] = queue.Hung,
+        ["delayed"] = queue.Delayed,
+        ["failing"] = queue.Failing,
+        ["dead"] = queue.DeadLetters,
+    };
+
+    private static JsonObject Describe(ListedItem item) => new()
+    {
+        ["id"] = item.Id,
+        ["attempts"] = item.Attempts,
+        ["since"] = $"{item.Since:u}",
+        ["due"] = $"{item.DueTime:u}",
+        ["replica"] = item.Replica,
+        ["hung"] = item.IsHung ? "yes" : null,
+        ["value"] =
+            TerminalText.Escape(item.Value.Span[..Utf8Text.CutAt(item.Value.Span, PreviewBytes)]) + (item.ValueBytes > PreviewBytes ? "..." : ""),
+        ["reason"] = item.Reason,
+    };
+
+    private static JsonObject ToJson(ListedItem item)
+    {
+        JsonObject described = JsonSerializer.SerializeToNode(item, WorkJson.Default.ListedItem)!.AsObject();
+        described.Remove("value");
+        KeyText.Add(described, "value", item.Value.Span);
+        return described;
+    }
+}

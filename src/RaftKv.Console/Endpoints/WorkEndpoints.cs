@@ -1,0 +1,29 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Work;
+using RaftKv.Operations;
+using RaftKv.WebConsole.Answers;
+
+namespace RaftKv.WebConsole.Endpoints;
+
+/// <summary>Changes jobs, queues and items. Each route has the name under which the tool's request appears in the audit trail.</summary>
+internal sealed class WorkEndpoints(WorkOperations work, ConsoleGate gate)
+{
+    public void Map(RouteGroupBuilder console)
+    {
+        foreach (string operation in WorkOperations.Changes)
+            console.MapPost($"api/{operation}", gate.Write(context => ChangeAsync(context, operation)));
+    }
+
+    private async Task ChangeAsync(HttpContext context, string operation)
+    {
+        WorkParameters given = await ConsoleGate.ReadBodyAsync(context, ConsoleJson.Default.WorkParameters).ConfigureAwait(false);
+        string kind = operation.StartsWith(Checks.Job, StringComparison.Ordinal) ? Checks.Job : Checks.Queue;
+        string name = await WorkAccess.RequireAsync(gate, context, kind, given.Name).ConfigureAwait(false);
+        OperatorRequest request = new(operation) { Name = name, Id = given.Id, FencingToken = given.FencingToken };
+        WorkChange change = await work.ChangeAsync(request, context.RequestAborted).ConfigureAwait(false);
+        await ConsoleGate.SendAsync(context, change, WorkJson.Default.WorkChange).ConfigureAwait(false);
+    }
+}

@@ -1,0 +1,45 @@
+using RaftKv.Coordination;
+
+namespace RaftKv.Hosting.Work;
+
+/// <summary>A queue's figures, as the console and <c>raftkv queues</c> show them.</summary>
+internal record QueueSummary(string Name, long Depth, long Ready, double? OldestSeconds, long DeadLetters)
+{
+    // Consumers are briefly absent during a restart.
+    private const double UnconsumedSecondsMin = 60;
+
+    public long Running { get; init; }
+
+    /// <summary>How many of the running items have exceeded their time.</summary>
+    public long Hung { get; init; }
+
+    /// <summary>How many items have failed repeatedly, and are still retried.</summary>
+    public long Failing { get; init; }
+
+    /// <summary>How many processes wait for items or handle them.</summary>
+    public int Consumers { get; init; }
+
+    public bool IsPaused { get; init; }
+
+    /// <summary>Whether a consumer runs a release that ignores a pause.</summary>
+    public bool HasOlderConsumers { get; init; }
+
+    public long Delayed => Math.Max(0, Depth - Ready - Running);
+
+    public bool IsUnconsumed => this is { Ready: > 0, Consumers: 0, Running: 0, OldestSeconds: null or >= UnconsumedSecondsMin };
+
+    public static async Task<QueueSummary> ReadAsync(IKeyValueStore store, string name, CancellationToken cancellationToken)
+    {
+        QueueStatus status = await store.Queues.GetStatusAsync(name, cancellationToken).ConfigureAwait(false);
+        QueueActivity activity = await store.Queues.GetActivityAsync(name, cancellationToken).ConfigureAwait(false);
+        return new QueueSummary(name, status.Depth, status.Ready, status.OldestAge?.TotalSeconds, status.DeadLetters)
+        {
+            Running = activity.Running,
+            Hung = activity.Overdue,
+            Failing = activity.Failing,
+            Consumers = activity.Consumers,
+            IsPaused = status.IsPaused,
+            HasOlderConsumers = activity.HasOlderConsumers,
+        };
+    }
+}

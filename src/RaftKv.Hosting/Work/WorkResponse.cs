@@ -1,0 +1,39 @@
+using System.Text.Json.Serialization;
+using RaftKv.Diagnostics;
+using RaftKv.Hosting.Jobs;
+
+namespace RaftKv.Hosting.Work;
+
+/// <summary>The response to an operator's request about jobs or queues. The operation decides which property is set.</summary>
+internal sealed record WorkResponse
+{
+    public IReadOnlyList<Finding>? Findings { get; init; }
+
+    public JobList? Jobs { get; init; }
+
+    public QueueList? Queues { get; init; }
+
+    public ItemList? Items { get; init; }
+
+    public WorkChange? Change { get; init; }
+}
+
+/// <summary>The registered queues, by name.</summary>
+internal sealed record QueueList(IReadOnlyList<QueueSummary> Queues, bool HasMore);
+
+/// <summary>A page of a queue's items. <c>Next</c> continues the listing, and is null on the last page.</summary>
+internal sealed record ItemList(IReadOnlyList<ListedItem> Items, string? Next);
+
+/// <summary>An item with the beginning of its value. <c>ValueBytes</c> is the size of the whole value.</summary>
+internal sealed record ListedItem(
+    string Id, ReadOnlyMemory<byte> Value, int ValueBytes, int Attempts, string? Reason, string? Replica, DateTimeOffset? Since,
+    DateTimeOffset? DueTime, bool IsHung);
+
+/// <summary>A change that was made.</summary>
+/// <param name="Text">What was done.</param>
+/// <param name="Notice">A warning that replicas of an older release ignore the change, or null.</param>
+internal sealed record WorkChange(string Text, string? Notice = null);
+
+[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSerializable(typeof(WorkResponse))]
+internal sealed partial class WorkJson : JsonSerializerContext;

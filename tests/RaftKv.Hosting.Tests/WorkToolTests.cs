@@ -1,0 +1,118 @@
+using System.Collections;
+using System.Net;
+using System.Text.Json.Nodes;
+using RaftKv.Cli;
+using RaftKv.Coordination;
+using RaftKv.Hosting.Work;
+using RaftKv.Node.Tests.Support;
+using RaftKv.Samples.Cluster.Processes;
+using RaftKv.Tests.Support;
+
+namespace RaftKv.Hosting.Tests;
+
+/// <summary>Source: docs/operating/background-work.md, with <c>raftkv</c>.</summary>
+[Long]
+public sealed class WorkToolTests
+{
+    private string[] _cluster = [];
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_doctor_reports_each_kind_of_stuck_work_and_the_tool_fixes_it_with_audited_commands(bool usesEtcdApi)
+    {
+        Requires.Tls();
+        using TemporaryFolder folder = new();
+        IPEndPoint peer = FreePorts.Pick(1)[0];
+        Dictionary<string, string?> settings = new()
+        {
+            ["RaftKv:NodeId"] = "1", ["RaftKv:Members:1"] = $"{peer}", ["RaftKv:Listen"] = $"{peer}", ["RaftKv:SharedSecret"] = HttpCluster.Secret,
+            ["RaftKv:RequestTimeout"] = TestHost.RequestTime, ["RaftKv:LogSegmentBytes"] = "1048576",
+        };
+        await using StuckWork work = new() { Text = "\u001b[2J\u009b\nforged" };
+        await using TestHost host = TestHost.Build(folder, settings, builder => work.AddTo(builder.AddRaftKv()));
+        await host.Host.StartAsync();
+        await work.BreakAsync(host.Store);
+        await using EtcdPort port = await EtcdPort.OpenAsync(host.Store, host.Log);
+        _cluster = usesEtcdApi ? [$"--endpoints={port.Url}"] : [$"--peers={peer}", $"--secret={HttpCluster.Secret}"];
+        await RunAsync("jobs pause reminders");
+        await RunAsync("queues pause payments");
+        await host.Store.Queues.EnqueueAsync("payments", "charge", StuckWork.TextJson.Default.String);
+
+        await LookAsync();
+        await MakeMistakesAsync();
+        work.RepairCode();
+        work.CorrectClock();
+        await work.StartMissingConsumerAsync(host.Store);
+        await FixAsync();
+
+        await Until.True(async () => await StuckAsync() is [], "the doctor finds no stuck work");
+        await Until.True(() => work.Handled.Count == StuckWork.DeadLetters + 3, "all ready items are handled");
+        string[] trail = [.. host.Log.Lines.Where(static line => line.Contains(" via=tool ", StringComparison.Ordinal))];
+        Assert.All(WorkOperations.Changes.Append(WorkOperations.QueueItems), operation => Assert.Matches(
+            usesEtcdApi ? $"Succeeded: .* command=\"{operation}\" .*key=" : $"{operation} Succeeded: .* name=\"", string.Join('\n', trail)));
+        Assert.DoesNotMatch("receipt|-status", string.Join('\n', trail));
+    }
+
+    private async Task LookAsync()
+    {
+        await Until.True(async () => (await StuckAsync()).Length == 10, "the doctor finds all stuck work");
+        Assert.Matches("The job 'invoices' may be hung.*\n  Next step: Run `raftkv jobs cancel invoices`", await RunAsync("doctor", 3));
+        Assert.Matches(
+            "cleanup +overdue.*\nexchange-rates +failing.*x1b.*\ninvoices +hung.*[34] hours.*\nold-report +unregistered.*\nreminders +paused",
+            await RunAsync("jobs list"));
+        Assert.Matches("exports +unconsumed.*\nmails +active.* 22\npayments +paused", await RunAsync("queues list"));
+        Assert.Equal(1, (int)(await JsonAsync("queues list mails"))["queues"]![0]!["hung"]!);
+        Assert.True((bool)(await JsonAsync("jobs list"))["jobs"]![2]!["isHung"]!);
+        string page = await RunAsync("queues dead mails --limit 20");
+        Assert.Contains(@"receipt [2J\xc2\x9b", page, StringComparison.Ordinal);
+        JsonNode rest = await JsonAsync($"queues dead mails {page[page.LastIndexOf("--after", StringComparison.Ordinal)..].Trim()}");
+        Assert.Equal(["\"receipt 21\"", "\"receipt 22\""], rest["items"]!.AsArray().Select(static item => (string?)item!["value"]));
+        Assert.Null(rest["next"]);
+    }
+
+    private async Task MakeMistakesAsync()
+    {
+        (string Command, string Error)[] mistakes =
+        [
+            ("jobs pause nobody", "no job named 'nobody'"), ("jobs pause ", "is empty"), ("jobs run reminders", "is paused"),
+            ("jobs remove invoices --yes", "still has the job"), ("jobs cancel invoices", "Add --yes"), ("queues pause mail", "Check its name"),
+            ("queues retry mails 7", "item '7'"), ("queues delete mails 7 --yes", "item '7'"), ("queues dead mails --after 7", "'7' is not"),
+            ("queues dead mails --limit 0", "between 1 and"), ("queues list ", "is empty"),
+        ];
+        foreach ((string command, string error) in mistakes)
+            Assert.Contains(error, await RunAsync(command, 1), StringComparison.Ordinal);
+    }
+
+    private async Task FixAsync()
+    {
+        async Task<string?> FirstAsync(string list) => (string?)(await JsonAsync($"queues {list}"))["items"]![0]!["id"];
+        string[] commands =
+        [
+            "jobs cancel invoices --yes", "jobs run exchange-rates", "jobs resume reminders", "jobs remove old-report --yes",
+            $"queues retry mails {await FirstAsync("running mails")}", $"queues retry payments {await FirstAsync("delayed payments")}",
+            $"queues delete mails {await FirstAsync("dead mails")} --yes", "queues requeue mails --yes", "queues resume payments",
+        ];
+        foreach (string command in commands)
+            await RunAsync(command);
+    }
+
+    private async Task<JsonNode?[]> StuckAsync()
+    {
+        JsonNode report = JsonNode.Parse(await RunAsync("doctor --skip-hashes -o json", exitCode: null))!;
+        Assert.Null((string?)report["workNotExamined"]);
+        return [.. report["findings"]!.AsArray().Where(static finding => finding!["subject"] is not null)];
+    }
+
+    private async Task<JsonNode> JsonAsync(string command) => JsonNode.Parse(await RunAsync($"{command} -o json"))!;
+
+    // Also checks that no value or reason can control the terminal or begin a line.
+    private async Task<string> RunAsync(string command, int? exitCode = 0)
+    {
+        using StringWriter output = new() { NewLine = "\n" };
+        int ended = await CommandLine.RunAsync("raftkv", [.. command.Split(' '), .. _cluster], new(output, output, new Hashtable(), default));
+        Assert.True(ended == (exitCode ?? ended), $"raftkv {command} ended with {ended}:\n{output}");
+        Assert.DoesNotMatch("[\u001b\u009b]|\nforged", $"{output}");
+        return $"{output}";
+    }
+}
