@@ -29,6 +29,8 @@ internal sealed class HandlerSupervisor(string queue, TimeSpan? timeout, TimePro
             if (!running.IsCompleted)
                 await WaitAsync(item, running, either, late?.Token ?? default).ConfigureAwait(false);
             await running.ConfigureAwait(false);
+            // A handler that returns because its token was canceled may have done only part of its work.
+            either?.Token.ThrowIfCancellationRequested();
         }
         catch (OperationCanceledException canceled) when (late?.IsCancellationRequested == true)
         {

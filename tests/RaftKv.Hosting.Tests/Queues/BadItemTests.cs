@@ -62,6 +62,24 @@ public sealed class BadItemTests
     });
 
     [Fact]
+    public void An_item_becomes_a_dead_letter_after_the_only_replica_that_can_read_it_has_left() => SimulatedMember.Run(async member =>
+    {
+        using CancellationTokenSource stop = new();
+        QueueHandlerOptions options = new() { AttemptsMax = 1, ConcurrencyMax = 1 };
+        Start<decimal>(member.Store, options, static _ => new TaskCompletionSource().Task, stop.Token);
+        await EnqueueAsync(member.Store, [1.5m, 2.5m]);
+        await member.SettleAsync();
+        LineLogger log = Start<int>(member.Store, options, static _ => Task.CompletedTask);
+        for (int second = 0; second < 25; second++)
+            await member.SettleAsync();
+        Assert.Contains("cannot read", Assert.Single(log.Lines), StringComparison.Ordinal);
+
+        stop.Cancel();
+
+        await member.UntilAsync(() => log.Lines.Last().Contains("becomes a dead letter", StringComparison.Ordinal), "the item is a dead letter");
+    });
+
+    [Fact]
     public void Retrying_a_running_item_frees_the_slot_of_a_handler_that_ignores_its_token() => SimulatedMember.Run(async member =>
     {
         List<string> started = [];

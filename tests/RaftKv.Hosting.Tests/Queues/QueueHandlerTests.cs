@@ -137,14 +137,16 @@ public sealed partial class QueueHandlerTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_handler_that_times_out_fails_and_frees_its_slot(bool ignoresToken)
+    [InlineData("throws")]
+    [InlineData("returns")]
+    [InlineData("hangs")]
+    public async Task A_handler_that_times_out_fails_and_frees_its_slot(string whenCanceled)
     {
         await EnqueueAsync("a", "b");
         await using TestHost host = await StartAsync(
             new() { ConcurrencyMax = 1, AttemptsMax = 1, Timeout = TimeSpan.FromMinutes(1), TimeToLive = Hour },
-            (_, cancel) => new TaskCompletionSource().Task.WaitAsync(ignoresToken ? CancellationToken.None : cancel));
+            async (_, cancel) => await new TaskCompletionSource().Task.WaitAsync(whenCanceled == "hangs" ? CancellationToken.None : cancel)
+                .ConfigureAwait(whenCanceled == "returns" ? ConfigureAwaitOptions.SuppressThrowing : ConfigureAwaitOptions.None));
 
         await UntilDegradedAsync(host, "has dead letters (2)");
 

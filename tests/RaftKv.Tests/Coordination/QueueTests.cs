@@ -168,6 +168,38 @@ public sealed class QueueTests
         Assert.Equal("new", (await waiting)?.ValueText);
     });
 
+    [Fact, Long]
+    public void A_backlog_that_outgrows_a_consumers_view_is_delivered_in_order() => SimulatedMember.Run(async member =>
+    {
+        Queues queues = member.Store.Queues;
+        (List<string> sent, List<string> received) = ([], []);
+        Assert.Null(await queues.TakeAsync("jobs", NoWait));
+        while (sent.Count < 2200)
+            sent.AddRange(await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => queues.ScheduleAsync("jobs", default).AsTask())));
+
+        while (received.Count < sent.Count)
+        {
+            QueueItem?[] taken = await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => queues.TakeAsync("jobs", NoWait).AsTask()));
+            received.AddRange(taken.Select(static item => item!.Id));
+            await Task.WhenAll(taken.Select(static item => item!.CompleteAsync().AsTask()));
+        }
+
+        Assert.Equal(sent.Order(StringComparer.Ordinal), received);
+    });
+
+    [Fact]
+    public async Task Claims_fit_into_a_low_limit_of_operations()
+    {
+        using TemporaryFolder folder = new();
+        await using KeyValueStore store = await KeyValueStore.OpenAsync(
+            new KeyValueStoreOptions { DataDirectory = folder.Path, TransactionOperationsMax = 8, RequestTimeout = OneMember.RequestTime });
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => store.Queues.EnqueueAsync("jobs", default).AsTask()));
+
+        QueueItem?[] taken = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => store.Queues.TakeAsync("jobs", LockTests.TenMinutes).AsTask()));
+
+        Assert.Equal(20, taken.DistinctBy(static item => item!.Id).Count());
+    }
+
     private static Task UntilWaitingAsync(SimulatedMember member, int processes) =>
         member.UntilAsync(async () => await member.Store.CountAsync(new QueueKeys("jobs").Waiting.All) == processes, "the consumers wait");
 }

@@ -7,12 +7,15 @@ internal sealed class HandlerPolicy(TimeProvider time)
     /// <summary>How long an attempt without a timeout may run before it is reported.</summary>
     public static readonly TimeSpan OverdueAfter = TimeSpan.FromMinutes(15);
 
-    // After this time, a handler takes an unreadable item again, because the replicas that could read the item may be gone.
-    private static readonly TimeSpan SkipTime = TimeSpan.FromSeconds(10);
+    // When a replica leaves, the unreadable items are tried again, because nobody may be left who can read them. The replica gets time to restart.
+    private static readonly TimeSpan RestartTime = TimeSpan.FromSeconds(30);
+
+    // They are also tried this often, because the watch does not report consumers of earlier releases.
+    private static readonly TimeSpan SkipTimeMax = TimeSpan.FromMinutes(5);
 
     private readonly Lock _lock = new();
     private readonly HashSet<string> _skipped = [];
-    private readonly Queue<(string Id, long Since)> _skipOrder = [];
+    private WaitDeadline? _skipsEnd;
     private volatile WaitEntry? _suspect;
 
     public required TakeOptions Options { get; init; }
@@ -41,21 +44,25 @@ internal sealed class HandlerPolicy(TimeProvider time)
         lock (_lock)
         {
             _skipped.Add(id);
-            _skipOrder.Enqueue((id, time.GetTimestamp()));
+            _skipsEnd ??= new WaitDeadline(time, SkipTimeMax);
         }
     }
 
-    /// <summary>Ends the skips whose time has passed, and returns the time until the next one ends.</summary>
+    public void NoteHandlerLeft()
+    {
+        lock (_lock)
+            _skipsEnd = _skipsEnd?.Left > RestartTime ? new WaitDeadline(time, RestartTime) : _skipsEnd;
+    }
+
+    /// <summary>Ends the skips if their time has passed. Otherwise returns the time until they end.</summary>
     public TimeSpan? ExpireSkips()
     {
         lock (_lock)
         {
-            while (_skipOrder.TryPeek(out (string Id, long Since) oldest))
-            {
-                if (SkipTime - time.GetElapsedTime(oldest.Since) is { Ticks: > 0 } left)
-                    return left;
-                _skipped.Remove(_skipOrder.Dequeue().Id);
-            }
+            if (_skipsEnd?.Left is { Ticks: > 0 } left)
+                return left;
+            _skipped.Clear();
+            _skipsEnd = null;
             return null;
         }
     }

@@ -3,6 +3,7 @@ using System.Numerics;
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node.Telemetry;
+using RaftKv.Watch;
 using static RaftKv.Coordination.WaitingConsumers;
 
 namespace RaftKv.Coordination;
@@ -45,7 +46,7 @@ internal sealed class QueueDispatcher
     {
         (_context, _keys, _policy, _usedAt) = (context, keys, policy, context.Time.GetTimestamp());
         _signal = new WakeSignal(context.Store, context.Time);
-        _view = new QueueView(context.Store, keys, _signal.Set);
+        _view = new QueueView(context.Store, keys, _signal.Set, NoteConsumer);
         _claimer = new ItemClaimer(context, keys, _view, policy);
         _waiting = new ConsumerKey(context, keys.Waiting, hasClock: policy is null, _signal.Set);
         _handler = new ConsumerKey(context, keys.Handlers, hasClock: true, _signal.Set);
@@ -106,6 +107,13 @@ internal sealed class QueueDispatcher
 
     private static TimeSpan? Earlier(TimeSpan? one, TimeSpan? other) => one is null || other < one ? other : one;
 
+    private void NoteConsumer(WatchEvent change)
+    {
+        _waiting.Observe(change);
+        if (change.Current is null && _keys.Handlers.FindId(change.Key.Span) is not null)
+            _policy?.NoteHandlerLeft();
+    }
+
     // Only a new consumer ends the pause early, because the failure itself may have set the signal.
     private async ValueTask PauseAfterFailureAsync()
     {
@@ -116,7 +124,7 @@ internal sealed class QueueDispatcher
     // Returns how long to wait for a signal: zero to continue immediately, or null for no limit.
     private async ValueTask<TimeSpan?> StepAsync()
     {
-        _view.Update(_waiting);
+        _view.Update();
         List<Consumer> batch = Consumers.First(_batchMax);
         Consumer[] expired = Consumers.Expired;
         if (batch.Count == 0)
@@ -222,12 +230,12 @@ internal sealed class QueueDispatcher
     private async ValueTask CatchUpAsync(TimeSpan timeToLive)
     {
         RangeResult items = await _context.Store.RangeAsync(_keys.Items.All, new RangeOptions { CountOnly = true }).InPlace();
-        _view.Update(_waiting);
-        if (items.Count == 0 || _view.Revision == 0 || _view.Revision >= items.Revision)
+        _view.Update();
+        if ((items.Count == 0 && _view.Index.Ready.Count == 0) || _view.Revision == 0 || _view.Revision >= items.Revision)
             return;
         await _waiting.WriteAsync(timeToLive, items.Revision).InPlace();
         WaitDeadline deadline = new(_context.Time, RetryInterval);
-        for (_view.Update(_waiting); _view.Revision != 0 && _view.Revision < items.Revision; _view.Update(_waiting))
+        for (_view.Update(); _view.Revision != 0 && _view.Revision < items.Revision; _view.Update())
         {
             if (deadline.Left is { Ticks: > 0 } left)
                 await _signal.WaitAsync(left).InPlace();

@@ -9,7 +9,7 @@ namespace RaftKv.Coordination;
 /// The copy may be out of date, because every claim is conditional. It must not miss an item, so an item is dropped only on evidence that it is gone
 /// or has a claim. The watch then reports the deletion of that claim.
 /// </remarks>
-internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wake) : IDisposable
+internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wake, Action<WatchEvent> consumerChanged) : IDisposable
 {
     private const int PageSizeMin = 16;
     private const int PageSizeMax = 512;
@@ -52,8 +52,8 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
 
     public void Dispose() => Reset();
 
-    /// <summary>Applies the changes that the watch has reported, and passes those of other consumers' keys on.</summary>
-    public void Update(ConsumerKey waiting)
+    /// <summary>Applies the changes that the watch has reported.</summary>
+    public void Update()
     {
         while (_watch?.Next() is { } batch)
         {
@@ -63,7 +63,6 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
                     EndRevision();
                 Revision = change.Revision;
                 Note(change);
-                waiting.Observe(change);
             }
             EndRevision();
         }
@@ -114,6 +113,10 @@ internal sealed class QueueView(IKeyValueStore store, QueueKeys keys, Action wak
         else if (change.Key.Span.SequenceEqual(keys.Paused.Start.Span))
         {
             IsPaused = change.Current is not null;
+        }
+        else
+        {
+            consumerChanged(change);
         }
     }
 
