@@ -139,13 +139,13 @@ public sealed class QueueTests
     [Fact]
     public void Parallel_takes_without_a_wait_return_null_only_when_no_item_is_ready() => SimulatedMember.Run(3, null, async member =>
     {
-        await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => member.Store.Queues.EnqueueAsync("jobs", default).AsTask()));
+        await Task.WhenAll(Enumerable.Range(0, 100).Select(i => member.Store.Queues.EnqueueAsync("jobs", KeyRange.Bytes($"{i}")).AsTask()));
 
         foreach (int expected in (int[])[48, 48, 4, 0])
         {
             QueueItem?[] taken =
                 await Task.WhenAll(Enumerable.Range(0, 48).Select(i => member.Stores[i % 3].Queues.TakeAsync("jobs", NoWait).AsTask()));
-            Assert.Equal(expected, taken.OfType<QueueItem>().DistinctBy(static item => item.Id).Count());
+            Assert.Equal(expected, taken.OfType<QueueItem>().DistinctBy(static item => item.ValueText).Count());
         }
         foreach (KeyValueStore store in member.Stores)
         {
