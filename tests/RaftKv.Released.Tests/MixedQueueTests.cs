@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Net;
+using System.Text;
 using RaftKv.Coordination;
 using RaftKv.Samples.Cluster.Processes;
 using RaftKv.Tests.Support;
@@ -30,7 +31,7 @@ public sealed class MixedQueueTests
             await item.AbandonAsync();
             await (await store.Queues.TakeAsync(Name, Twice))!.AbandonAsync();
             await old("release");
-            await (await store.Queues.TakeAsync(Name, Twice))!.AbandonAsync(reason: "leaves an attempt record");
+            await (await store.Queues.TakeAsync(Name))!.AbandonAsync(reason: "leaves an attempt record");
             await CompleteAsync(old, "new");
             Assert.Null(await old("take"));
 
@@ -48,7 +49,8 @@ public sealed class MixedQueueTests
         TakeOptions noWait = new() { WaitTimeout = TimeSpan.Zero, TimeToLive = TimeSpan.FromHours(1) };
         string[] values = [.. Enumerable.Range(0, 100).Select(static i => $"{i:d2}")];
         await store.Queues.ScheduleAsync(Name, "early"u8.ToArray(), TimeProvider.System.GetUtcNow().AddHours(1));
-        await Task.WhenAll(values.Select((value, i) => i % 2 == 0 ? old(value) : store.Queues.EnqueueAsync(Name, KeyRange.Bytes(value)).AsTask()));
+        await Task.WhenAll(
+            values.Select((value, i) => i % 2 == 0 ? old(value) : store.Queues.EnqueueAsync(Name, Encoding.UTF8.GetBytes(value)).AsTask()));
         ConcurrentBag<string> completed = [];
 
         await Task.WhenAll(DrainOldAsync(), DrainAsync(), DrainAsync());
