@@ -46,6 +46,9 @@ public sealed class MvccReadTransaction : IDisposable
     /// <exception cref="StorageCorruptException">A page is damaged.</exception>
     public KeyValue? Get(ReadOnlySpan<byte> key) => Versions.Get(key);
 
+    /// <inheritdoc cref="VersionReader.GetMetadata"/>
+    internal KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => Versions.GetMetadata(key);
+
     /// <summary>Copies the newest value of a key without allocating.</summary>
     /// <param name="key">The key.</param>
     /// <param name="destination">Receives the value. Nothing is copied if the value does not fit.</param>

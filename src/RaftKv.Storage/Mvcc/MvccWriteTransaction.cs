@@ -168,6 +168,13 @@ public sealed class MvccWriteTransaction : IDisposable
         return Versions.Get(key);
     }
 
+    /// <inheritdoc cref="VersionReader.GetMetadata"/>
+    internal KeyMetadata GetMetadata(ReadOnlySpan<byte> key)
+    {
+        ThrowIfEnded();
+        return Versions.GetMetadata(key);
+    }
+
     /// <summary>Reads a range, this batch included.</summary>
     public RangeResult Range(RangeQuery query)
     {

@@ -528,14 +528,16 @@ internal static class CommandCodec
         List<Compare> compares = new(Math.Min(count, TrustedCapacity));
         for (int i = 0; i < count && !reader.Failed; i++)
             compares.Add(ReadCompare(ref reader));
-        List<Operation> success = ReadBranch(ref reader, depth);
-        List<Operation> failure = ReadBranch(ref reader, depth);
+        IReadOnlyList<Operation> success = ReadBranch(ref reader, depth);
+        IReadOnlyList<Operation> failure = ReadBranch(ref reader, depth);
         return reader.Failed ? Transaction.When() : new Transaction(compares, success, failure);
     }
 
-    private static List<Operation> ReadBranch(ref WireReader reader, int depth)
+    private static IReadOnlyList<Operation> ReadBranch(ref WireReader reader, int depth)
     {
         int count = reader.Count(ListMax);
+        if (count == 0)
+            return Array.Empty<Operation>();
         List<Operation> operations = new(Math.Min(count, TrustedCapacity));
         for (int i = 0; i < count && !reader.Failed; i++)
         {
@@ -586,7 +588,7 @@ internal static class CommandCodec
         switch (shape)
         {
             case 0:
-                return KeyRange.Single(start);
+                return KeyRange.Borrow(start);
             case 1:
                 return KeyRange.From(start);
             case 2:

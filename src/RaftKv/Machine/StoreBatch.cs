@@ -19,6 +19,8 @@ internal sealed class StoreBatch(MvccWriteTransaction transaction, StoredLeases 
 
     public Storage.Mvcc.RangeResult Range(RangeQuery query) => transaction.Range(query);
 
+    public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => transaction.GetMetadata(key);
+
     public bool HasLease(long id) => leases.Has(id);
 
     public void Put(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long lease)

@@ -8,10 +8,13 @@ public sealed class KeyRange
 {
     private static readonly byte[] FirstKey = [0];
 
-    private KeyRange(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end, bool isSingle)
+    // Null if the range is unbounded, or if it is a borrowed key whose end has not been needed yet.
+    private byte[]? _end;
+
+    private KeyRange(ReadOnlyMemory<byte> start, byte[]? end, bool isSingle)
     {
         Start = start;
-        End = end;
+        _end = end;
         IsSingle = isSingle;
     }
 
@@ -23,7 +26,8 @@ public sealed class KeyRange
 
     /// <summary>The exclusive end of the range, or null if the range is unbounded.</summary>
     /// <remarks>If the end is at or before the start, the range is empty; this is not an error. For a single key, it is the next key.</remarks>
-    public ReadOnlyMemory<byte>? End { get; }
+    public ReadOnlyMemory<byte>? End =>
+        (IsSingle ? _end ??= [.. Start.Span, 0] : _end) is { } end ? new ReadOnlyMemory<byte>(end) : default(ReadOnlyMemory<byte>?);
 
     /// <summary>Whether the range was created for exactly one key.</summary>
     public bool IsSingle { get; }
@@ -39,7 +43,7 @@ public sealed class KeyRange
 
     /// <summary>Exactly one key, in UTF-8.</summary>
     [SuppressMessage("Naming", "CA1720", Justification = "The word for one key; no number is near.")]
-    public static KeyRange Single(string key) => Single(Bytes(key));
+    public static KeyRange Single(string key) => Borrow(Bytes(key));
 
     /// <summary>Every key that begins with the given bytes; all keys for an empty prefix.</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
@@ -89,11 +93,14 @@ public sealed class KeyRange
         return Encoding.UTF8.GetBytes(text);
     }
 
+    /// <summary>A single key that is not copied. Its bytes must not change while the range is in use.</summary>
+    internal static KeyRange Borrow(ReadOnlyMemory<byte> key) => new(key, null, isSingle: true);
+
     /// <summary>Returns the rest of the range after a page that ended with <paramref name="lastKey"/>.</summary>
     internal KeyRange After(ReadOnlyMemory<byte> lastKey)
     {
         byte[] next = new byte[lastKey.Length + 1];
         lastKey.Span.CopyTo(next);
-        return new KeyRange(next, End, isSingle: false);
+        return new KeyRange(next, IsSingle ? [.. Start.Span, 0] : _end, isSingle: false);
     }
 }

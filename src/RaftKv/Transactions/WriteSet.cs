@@ -12,6 +12,8 @@ namespace RaftKv.Transactions;
 /// </remarks>
 internal sealed class WriteSet
 {
+    private const int HashedKeysMax = 1024;
+
     private readonly SortedSet<ReadOnlyMemory<byte>> _puts = new(KeyOrder.Instance);
     private readonly KeyCover _deletes = new();
 
@@ -24,8 +26,45 @@ internal sealed class WriteSet
     // Most branches have one operation or none, and need no sets.
     private static void Check(IReadOnlyList<Operation> branch)
     {
-        if (branch is not ([] or [not TransactionOperation]))
+        if (branch is not ([] or [not TransactionOperation]) && MayOverlap(branch))
             _ = Of(branch);
+    }
+
+    // A filter that allocates nothing: writes to single keys with different hashes cannot overlap, whichever branches run.
+    private static bool MayOverlap(IReadOnlyList<Operation> branch)
+    {
+        Span<int> hashes = stackalloc int[HashedKeysMax];
+        int count = 0;
+        return !TryAddHashes(branch, hashes, ref count);
+    }
+
+    private static bool TryAddHashes(IReadOnlyList<Operation> branch, Span<int> hashes, ref int count)
+    {
+        for (int i = 0; i < branch.Count; i++)
+        {
+            bool isDistinct = branch[i] switch
+            {
+                PutOperation put => TryAddHash(put.Key.Span, hashes, ref count),
+                DeleteOperation delete => delete.Keys.IsSingle && TryAddHash(delete.Keys.Start.Span, hashes, ref count),
+                TransactionOperation { Transaction: var nested } =>
+                    TryAddHashes(nested.Success, hashes, ref count) && TryAddHashes(nested.Failure, hashes, ref count),
+                _ => true,
+            };
+            if (!isDistinct)
+                return false;
+        }
+        return true;
+    }
+
+    private static bool TryAddHash(ReadOnlySpan<byte> key, Span<int> hashes, ref int count)
+    {
+        HashCode code = default;
+        code.AddBytes(key);
+        int hash = code.ToHashCode();
+        if (count == hashes.Length || hashes[..count].Contains(hash))
+            return false;
+        hashes[count++] = hash;
+        return true;
     }
 
     private static WriteSet Of(IReadOnlyList<Operation> operations)

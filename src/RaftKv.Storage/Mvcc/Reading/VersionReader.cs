@@ -25,11 +25,31 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
     /// <summary>Gets a key's newest version without copying it from its page.</summary>
     public bool TryGetNewest(ReadOnlySpan<byte> key, out VersionRecord record)
     {
-        bool isRun = false;
-        bool found = BufferedVersion.TryGet(reader, trees, key, out ReadOnlySpan<byte> value)
-            || TreeReader.TryGet(reader, trees[MvccTree.Keys].Root, key, out value, out isRun);
+        bool found = TryGetStored(key, out ReadOnlySpan<byte> value, out bool isRun);
         record = found ? VersionRecord.Parse(value, isRun) : default;
         return found;
+    }
+
+    /// <summary>Like <see cref="TryGetNewest"/>, but does not parse the version.</summary>
+    public bool TryGetStored(ReadOnlySpan<byte> key, out ReadOnlySpan<byte> value, out bool isRun)
+    {
+        isRun = false;
+        return BufferedVersion.TryGet(reader, trees, key, out value)
+            || TreeReader.TryGet(reader, trees[MvccTree.Keys].Root, key, out value, out isRun);
+    }
+
+    /// <summary>Reads a key's metadata without allocating.</summary>
+    public KeyMetadata GetMetadata(ReadOnlySpan<byte> key)
+    {
+        reader.Pin();
+        try
+        {
+            return TryGetNewest(key, out VersionRecord found) ? new(found.CreateRevision, found.ModRevision, found.Version, found.Lease) : default;
+        }
+        finally
+        {
+            reader.Unpin();
+        }
     }
 
     public KeyValue? Get(ReadOnlySpan<byte> key)

@@ -61,6 +61,13 @@ internal sealed class KeyEraser(TreeStore store, VersionWriter writer, BufferedV
         _length = 0;
         bool fitsCells = versions.Format >= StoreFormat.Carrying;
         versions.Reader.Pin();
+        // A single key needs no cursor, which would allocate.
+        if (interval.IsSingle)
+        {
+            if (versions.TryGetStored(interval.Start.Span, out ReadOnlySpan<byte> stored, out bool isStoredAsRun))
+                _victims.Add(Keep(interval.Start.Span, stored, isStoredAsRun, revision, order));
+            return false;
+        }
         VersionScan scan = versions.Scan(interval, versions.Revision);
         int inlineKeyBytesMax = TreeLimits.InlineKeyBytesMax(store.PageSizeBytes);
         bool hasTransient = writer.Transient.Rules.Count > 0;

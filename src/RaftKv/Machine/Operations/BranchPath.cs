@@ -1,3 +1,4 @@
+using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
 
 namespace RaftKv.Machine;
@@ -56,22 +57,31 @@ internal sealed class BranchPath
     // Reads one value at a time, because a range may not fit in memory.
     private static bool Holds(Compare compare, IStoreView view)
     {
-        bool isValue = compare.Target == CompareTarget.Value;
+        if (compare.Keys.IsSingle)
+            return Holds(compare, view, compare.Keys.Start, view.GetMetadata(compare.Keys.Start.Span));
         bool isEmpty = true;
         foreach (Storage.Mvcc.KeyValue pair in Queries.Keys(view, compare.Keys, revision: 0))
         {
             isEmpty = false;
-            bool holds = compare.Target switch
-            {
-                CompareTarget.Version => compare.HoldsFor(pair.Version),
-                CompareTarget.CreateRevision => compare.HoldsFor(pair.CreateRevision),
-                CompareTarget.ModRevision => compare.HoldsFor(pair.ModRevision),
-                CompareTarget.Lease => compare.HoldsFor(pair.Lease),
-                _ => compare.HoldsFor(Queries.Value(view, pair.Key).Span),
-            };
-            if (!holds)
+            if (!Holds(compare, view, pair.Key, new KeyMetadata(pair.CreateRevision, pair.ModRevision, pair.Version, pair.Lease)))
                 return false;
         }
-        return !isEmpty || (!isValue && compare.HoldsFor(0));
+        return !isEmpty || HoldsForMissing(compare);
+    }
+
+    private static bool Holds(Compare compare, IStoreView view, ReadOnlyMemory<byte> key, in KeyMetadata found) => compare.Target switch
+    {
+        _ when found.Version == 0 => HoldsForMissing(compare),
+        CompareTarget.Version => compare.HoldsFor(found.Version),
+        CompareTarget.CreateRevision => compare.HoldsFor(found.CreateRevision),
+        CompareTarget.ModRevision => compare.HoldsFor(found.ModRevision),
+        CompareTarget.Lease => compare.HoldsFor(found.Lease),
+        _ => compare.HoldsFor(Queries.Value(view, key).Span),
+    };
+
+    private static bool HoldsForMissing(Compare compare)
+    {
+        bool isValue = compare.Target == CompareTarget.Value;
+        return !isValue && compare.HoldsFor(0);
     }
 }

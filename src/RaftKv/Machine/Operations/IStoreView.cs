@@ -13,6 +13,8 @@ internal interface IStoreView
 
     Storage.Mvcc.RangeResult Range(RangeQuery query);
 
+    KeyMetadata GetMetadata(ReadOnlySpan<byte> key);
+
     /// <summary>Whether a lease exists.</summary>
     bool HasLease(long id);
 }

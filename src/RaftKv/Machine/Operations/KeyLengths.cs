@@ -8,8 +8,17 @@ internal static class KeyLengths
     public static bool AllWithin(Operation operation, int bytesMax) => operation switch
     {
         PutOperation put => put.Key.Length <= bytesMax,
-        TransactionOperation nested => nested.Transaction.Success.All(inner => AllWithin(inner, bytesMax))
-            && nested.Transaction.Failure.All(inner => AllWithin(inner, bytesMax)),
+        TransactionOperation { Transaction: var nested } => AllWithin(nested.Success, bytesMax) && AllWithin(nested.Failure, bytesMax),
         _ => true,
     };
+
+    private static bool AllWithin(IReadOnlyList<Operation> branch, int bytesMax)
+    {
+        for (int i = 0; i < branch.Count; i++)
+        {
+            if (!AllWithin(branch[i], bytesMax))
+                return false;
+        }
+        return true;
+    }
 }

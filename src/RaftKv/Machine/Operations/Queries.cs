@@ -75,7 +75,7 @@ internal static class Queries
     }
 
     /// <summary>Whether a key exists.</summary>
-    public static bool Has(IStoreView view, ReadOnlyMemory<byte> key) => view.Range(new RangeQuery { Key = key, KeysOnly = true }).Items.Count > 0;
+    public static bool Has(IStoreView view, ReadOnlyMemory<byte> key) => view.GetMetadata(key.Span).Version > 0;
 
     /// <summary>The newest value of an existing key.</summary>
     public static ReadOnlyMemory<byte> Value(IStoreView view, ReadOnlyMemory<byte> key) =>

@@ -20,5 +20,7 @@ internal sealed class SnapshotView(MvccReadTransaction snapshot, CreationIndex? 
         return found;
     }
 
+    public KeyMetadata GetMetadata(ReadOnlySpan<byte> key) => snapshot.GetMetadata(key);
+
     public bool HasLease(long id) => snapshot.GetBlob(BlobNames.Lease(id)) is not null;
 }
