@@ -20,6 +20,8 @@ public sealed partial class PackageTests
         Assert.Contains($"url=\"{PackageFeed.Address}.git\"", Read(package, "RaftKv.Hosting.nuspec"), StringComparison.Ordinal);
         string[] links = [.. Link().Matches(Read(package, "README.md")).Select(link => link.Groups[1].Value)];
         Assert.Contains(links, link => link.StartsWith(PackageFeed.Address + "/blob/", StringComparison.Ordinal));
+        string picture = Assert.Single(links, link => link.EndsWith(".png", StringComparison.Ordinal));
+        Assert.StartsWith(PackageFeed.Address + "/raw/", picture, StringComparison.Ordinal);
         Assert.All(links, link => Assert.StartsWith("https://", link, StringComparison.Ordinal));
     }
 
