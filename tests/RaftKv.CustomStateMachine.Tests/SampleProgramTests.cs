@@ -9,7 +9,7 @@ public sealed class SampleProgramTests
     [Fact]
     public async Task The_sample_program_exits_with_matching_audits()
     {
-        ProcessStartInfo start = new("dotnet", typeof(LedgerMachine).Assembly.Location) { RedirectStandardOutput = true };
+        ProcessStartInfo start = new("dotnet", [typeof(LedgerMachine).Assembly.Location]) { RedirectStandardOutput = true };
         using Process program = Process.Start(start)!;
         using CancellationTokenSource deadline = new(TimeSpan.FromMinutes(10));
         try

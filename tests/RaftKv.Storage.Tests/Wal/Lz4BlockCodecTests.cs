@@ -184,7 +184,7 @@ public sealed class Lz4BlockCodecTests
         try
         {
             File.WriteAllBytes(source, input);
-            using Process process = Process.Start(new ProcessStartInfo("lz4", $"{arguments} -f -q {source} {target}"))!;
+            using Process process = Process.Start(new ProcessStartInfo("lz4", [.. arguments.Split(' '), "-f", "-q", source, target]))!;
             process.WaitForExit();
             Assert.Equal(0, process.ExitCode);
             return File.ReadAllBytes(target);
