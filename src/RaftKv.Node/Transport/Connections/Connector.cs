@@ -73,10 +73,15 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
     {
         Connection? connection = null;
         bool isAccepted = false;
-        using CancellationTokenSource patience = new(options.HandshakeTimeout, options.Clock);
+        CancellationToken timeout = default;
         try
         {
-            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, token);
+            // The timeout is for the peer. With a small CPU limit, this process's own initialization could use it up.
+            if (greeting.UsesTls || _tls.IsRequiredTo(address))
+                SecretTls.Prepare();
+            using CancellationTokenSource timer = new(options.HandshakeTimeout, options.Clock);
+            timeout = timer.Token;
+            using CancellationTokenSource either = CancellationTokenSource.CreateLinkedTokenSource(timeout, token);
             (connection, EndPoint dialed) = Dial(address, NoteAccepted, either.Token);
             NoteAccepted();
             using CancellationTokenRegistration end = either.Token.UnsafeRegister(static late => ((Connection)late!).Close(Silent), connection);
@@ -105,7 +110,7 @@ internal sealed class Connector(TcpTransportOptions options, Func<string> ownAdd
             connection?.Dispose();
             token.ThrowIfCancellationRequested();
             string reason = connection?.CloseReason ?? (e is OperationCanceledException ? Silent : e.GetBaseException().Message);
-            bool isLate = isAccepted && patience.IsCancellationRequested;
+            bool isLate = isAccepted && timeout.IsCancellationRequested;
             return (null, new Refusal(reason, isLate ? RefusalCode.NoResponse : RefusalCode.Other)
             {
                 IsPortClosed = e.GetBaseException() is SocketException { SocketErrorCode: SocketError.ConnectionRefused },

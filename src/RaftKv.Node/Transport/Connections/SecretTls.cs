@@ -16,6 +16,10 @@ internal static class SecretTls
     // The key never leaves the process.
     private static readonly Lazy<SslStreamCertificateContext> _own = new(Make, LazyThreadSafetyMode.PublicationOnly);
 
+    /// <summary>Initializes the platform's certificate handling, which costs a third of a second of CPU time once in each process.</summary>
+    /// <remarks>On Linux, the first certificate chain loads the system's roots, even if it does not trust them.</remarks>
+    public static void Prepare() => _ = _own.Value;
+
     /// <exception cref="AuthenticationException">The handshake failed.</exception>
     public static void Accept(Connection connection, SslProtocols protocols)
     {
@@ -39,7 +43,7 @@ internal static class SecretTls
             EnabledSslProtocols = protocols,
             AllowRenegotiation = false,
             AllowTlsResume = false,
-            // An empty trust store avoids loading the system's roots, and fetching URLs from an untrusted certificate.
+            // This policy does not fetch URLs from the untrusted certificate.
             CertificateChainPolicy = CertificateChecks.Trusting([]),
             RemoteCertificateValidationCallback = static (_, shown, _, _) => shown is not null,
         });
