@@ -30,12 +30,13 @@ namespace RaftKv.Client;
 /// </remarks>
 public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStore
 {
-    private static readonly TimeSpan CompactedWait = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DroppedValueWait = TimeSpan.FromSeconds(1);
     private static readonly WatchOptions WatchAll = new();
     private static readonly RangeOptions CountOnly = new() { CountOnly = true };
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly TimeProvider _leaseTime;
+    private readonly TimeSpan _requestTimeout;
     private readonly ClientMetrics _metrics;
     private readonly ConnectionSet _connections;
     private readonly Login _login;
@@ -65,6 +66,7 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         TimeProvider time = scheduler ?? TimeProvider.System;
         _leaseTime = scheduler ?? Node.ContinuousClock.Instance;
         _connections = new ConnectionSet(read.Check(), read, channels ?? ((address, closed) => new HttpChannel(address, read, closed)), time, log);
+        _requestTimeout = read.RequestTimeout;
         _metrics = metrics ?? new ClientMetrics();
         _login = new Login(read.User, read.Password, read.CertificateFile is not null, Scheduler.Of(time));
         _calls = new CallRunner(_connections, _login, read.RequestTimeout, time, _metrics, _stopping.Token);
@@ -305,10 +307,12 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
             RangeResult present = await RangeAsync(key, CountOnly, cancellationToken).ConfigureAwait(false);
             return new FutureRevisionException(revision, present.Revision);
         }
-        using CancellationTokenSource timeout = new(CompactedWait, _connections.Time);
-        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         // The compacted revision itself can still be read, but not compacted again.
         WatchOptions since = new() { FromRevision = Math.Max(1, isCompacting ? revision - 1 : revision) };
+        // The server must respond to a watch from a compacted revision. Any other watch may have nothing to report.
+        bool isCompacted = await IsCompactedAsync(key, since.FromRevision, cancellationToken).ConfigureAwait(false);
+        using CancellationTokenSource timeout = new(isCompacted ? _requestTimeout : DroppedValueWait, _connections.Time);
+        using CancellationTokenSource enough = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
             // If the watch delivers a batch, the history is intact, so a value was dropped. The change that replaced the value arrives immediately.
@@ -326,6 +330,23 @@ public sealed class RaftKvClient : IKeyValueStore, IAsyncDisposable, IRemoteStor
         {
             // The watch did not respond in time. The requested revision is a lower bound for the compacted revision.
         }
-        return new CompactedException(revision, revision);
+        return CompactedException.Dropped(revision, revision, key: null);
+    }
+
+    // A count reads no value, so only a compaction can fail it.
+    private async Task<bool> IsCompactedAsync(KeyRange key, long revision, CancellationToken cancellationToken)
+    {
+        RangeRequest count = Requests.Range(key, new RangeOptions { CountOnly = true, Revision = revision });
+        try
+        {
+            await _calls.RunAsync(CallKind.Read, attempt => attempt.At.Keys.RangeAsync(count, attempt.Options).ResponseAsync, cancellationToken)
+                .ConfigureAwait(false);
+            return false;
+        }
+        catch (Exception failed) when (failed is RpcException or RaftKvException)
+        {
+            // The caller must get the refusal of its own request, not the failure of this one.
+            return failed is RpcException refused && Failures.IsCompacted(refused);
+        }
     }
 }

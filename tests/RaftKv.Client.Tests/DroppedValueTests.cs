@@ -1,4 +1,5 @@
 using RaftKv.Client.Tests.Support;
+using RaftKv.Node.Tests.Support;
 using RaftKv.Transactions;
 using RaftKv.Watch;
 
@@ -29,6 +30,22 @@ public sealed class DroppedValueTests(Homes homes)
         RaftKvException applied = await Assert.ThrowsAsync<RaftKvException>(
             async () => await store.TransactAsync(Transaction.Always(Operation.Put("hot/a", ""), Operation.Range(KeyRange.Single("hot/b"), past))));
         Assert.Equal(WriteOutcome.Applied, applied.Outcome);
+    }
+
+    [Fact]
+    public async Task The_error_does_not_invent_a_compacted_revision_that_the_server_has_not_reported()
+    {
+        Grpc.Core.Status compacted = new(Grpc.Core.StatusCode.OutOfRange, "etcdserver: mvcc: required revision has been compacted");
+        await using ScriptedKeys server = await ScriptedKeys.StartAsync(_ => Task.FromResult(compacted));
+        ManualTime time = new();
+        await using RaftKvClient client = TestClient.Connect(server.Address, time);
+
+        Task read = client.GetAsync("a", new ReadOptions { Revision = 2 }).AsTask();
+        await server.WatchOpened.Task.WaitAsync(Until.Patience);
+        time.Advance(Until.Patience);
+
+        CompactedException refused = await Assert.ThrowsAsync<CompactedException>(() => read.WaitAsync(Until.Patience));
+        Assert.EndsWith("Read the current revision.", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -32,7 +32,15 @@ internal sealed class ScriptedKeys : IAsyncDisposable
         // The key of a put stands where that of a range does.
         _server.MapPost("/etcdserverpb.KV/Put", (RequestDelegate)(context => ServeAsync(context, isTogether: false)));
         _server.MapPost("/etcdserverpb.KV/Txn", (RequestDelegate)(context => ServeAsync(context, isTogether: true)));
+        _server.MapPost("/etcdserverpb.Watch/Watch", (RequestDelegate)(context =>
+        {
+            WatchOpened.TrySetResult();
+            return context.Request.Body.CopyToAsync(Stream.Null);
+        }));
     }
+
+    /// <summary>Completes when a client opens a watch stream, which gets no response.</summary>
+    public TaskCompletionSource WatchOpened { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The keys of each request so far.</summary>
     public ConcurrentQueue<string[]> Requests { get; } = [];
