@@ -1,5 +1,4 @@
 using RaftKv.Commands;
-using RaftKv.Coordination;
 using RaftKv.Machine;
 using RaftKv.Storage.Mvcc;
 using RaftKv.Transactions;
@@ -57,5 +56,5 @@ internal sealed class MissingLeases
     // In earlier releases, the claim of a queue item is an empty key, which inherits the lease of its consumer's key in the wait queue.
     private bool IsHold(MvccWriteTransaction batch, long id) => batch.KeysOfLease(id, default, int.MaxValue).All(key => ContenderKey.Is(key.Span, id)
         || (batch.Get(key.Span) is { Value: var value }
-            && (QueueKeys.IsHold(key.Span, value.Span) || (value.IsEmpty && _ofContenders.Contains(id)))));
+            && (QueueHolds.Includes(key.Span, value.Span) || (value.IsEmpty && _ofContenders.Contains(id)))));
 }

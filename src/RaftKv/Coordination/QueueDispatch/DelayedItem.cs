@@ -19,7 +19,7 @@ internal sealed record DelayedItem(string Id, DateTimeOffset Due, TimeSpan? Dura
 
     /// <summary>Returns null unless the claim is a delay with a due time.</summary>
     public static DelayedItem? Of(string id, KeyValue claim) =>
-        !ClaimRecord.IsRunning(claim.Value.Span) && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
+        !QueueHolds.IsRunningClaim(claim.Value.Span) && ClaimRecord.Read(claim) is { State: QueueItemState.Delayed, Until: { } due } record
             ? new(id, due, record.Detail == ClaimRecord.ForDate ? null : due - record.Since, claim.ModRevision, claim.Lease)
             : null;
 }

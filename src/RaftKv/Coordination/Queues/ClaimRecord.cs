@@ -21,8 +21,6 @@ internal readonly record struct ClaimRecord(QueueItemState State, DateTimeOffset
             : new(claim.Lease == 0 ? QueueItemState.Dead : ExpiryLeaseIds.Contains(claim.Lease) ? QueueItemState.Delayed : QueueItemState.Running,
                 Since: null);
 
-    public static bool IsRunning(ReadOnlySpan<byte> value) => value.StartsWith("running "u8);
-
     public static DateTimeOffset? ReadTime(string millis) =>
         long.TryParse(millis, NumberStyles.None, CultureInfo.InvariantCulture, out long number) && number <= ItemId.MillisMax
             ? DateTimeOffset.FromUnixTimeMilliseconds(number)

@@ -64,10 +64,6 @@ internal sealed class QueueKeys
     /// <summary>The waiting consumers of earlier releases.</summary>
     public KeyRange Takers => KeyRange.Prefix($"{Name}/takers/");
 
-    /// <summary>Whether a pair of any queue is held by a consumer, and so must expire if that consumer is gone.</summary>
-    public static bool IsHold(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
-        key.IndexOf("/queue-consumers/"u8) > 0 || (key.IndexOf("/taken/000"u8) > 0 && ClaimRecord.IsRunning(value));
-
     /// <summary>Removes the ending of a note, which leaves the item's ID.</summary>
     public static string OwnerOf(string name) =>
         name.LastIndexOf('.') is > 0 and var dot && name.AsSpan(dot) is DateNote or TraceNote or UnreadableNote && ItemId.IsValid(name[..dot])
