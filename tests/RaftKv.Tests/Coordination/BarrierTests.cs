@@ -45,15 +45,39 @@ public sealed class BarrierTests
 
         // It stood still, and comes again by itself.
         time.Advance(TimeSpan.FromHours(1));
-        await member.UntilAsync(
-            async () => (await store.RangeAsync(KeyRange.Prefix("b/"))).Items is [var again] && again.CreateRevision > place, "it came again");
+        await member.UntilAsync(async () => await ParticipantsAsync(store) is [var again] && again.CreateRevision > place, "it came again");
         Task second = store.Barriers.SignalAndWaitAsync("b", 3).AsTask();
-        await LockTests.UntilInLineAsync(member, "b", 2);
+        await member.UntilAsync(async () => await ParticipantsAsync(store) is [_, _], "two participants wait");
         await member.SettleAsync();
         Assert.False(frozen.IsCompleted || second.IsCompleted);
 
         await store.Barriers.SignalAndWaitAsync("b", 3);
         await Task.WhenAll(frozen, second);
+    });
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_participant_that_cannot_revoke_its_lost_lease_is_counted_once(int participants) => SimulatedMember.Run(async member =>
+    {
+        (KeyValueStore store, ManualTime time, TaskCompletionSource reconnected) = (member.Store, new(), new());
+        WaitOptions endless = new() { WaitTimeout = Timeout.InfiniteTimeSpan };
+        InterposedClient cutOff = new(store);
+        Task first = new Coordinator(cutOff, time).Barriers.SignalAndWaitAsync("b", participants, endless).AsTask();
+        await LockTests.UntilInLineAsync(member, "b", 1);
+        await member.SettleAsync();
+        cutOff.Before = call => call == "Revoke" ? Interposed.NoLeader(call) : reconnected.Task;
+
+        time.Advance(TimeSpan.FromHours(1));
+        Task second = store.Barriers.SignalAndWaitAsync("b", participants, endless).AsTask();
+        await member.SettleAsync();
+        reconnected.SetResult();
+        await member.SettleAsync();
+
+        Assert.Equal((participants == 2, participants == 2), (first.IsCompleted, second.IsCompleted));
+        if (participants == 3)
+            await store.Barriers.SignalAndWaitAsync("b", participants);
+        await Task.WhenAll(first, second);
     });
 
     [Fact]
@@ -106,4 +130,7 @@ public sealed class BarrierTests
         Assert.InRange(inFlight.Max(), 1, 2 * Admission.AdmittedMax);
         await LockTests.UntilInLineAsync(member, "b", 0);
     });
+
+    private static async Task<KeyValue[]> ParticipantsAsync(KeyValueStore store) =>
+        [.. (await store.RangeAsync(KeyRange.Prefix("b/"))).Items.Where(ContenderKey.Is)];
 }

@@ -41,7 +41,7 @@ internal sealed class LocalBarrier
     public void Close() => InlineCompletion.Complete(_store, _closed.Cancel);
 
     /// <summary>Arrives, waits and leaves.</summary>
-    /// <returns>False if the lease was lost, for example during a process pause. The caller must then arrive again.</returns>
+    /// <returns>False if the lease was lost before the barrier opened, for example during a process pause. The caller arrives again.</returns>
     public async ValueTask<bool> TryPassAsync(TimeSpan timeToLive, WaitDeadline deadline, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -57,7 +57,7 @@ internal sealed class LocalBarrier
         catch (OperationCanceledException) when (either.IsCancellationRequested)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            return false;
+            return await new LostArrival(_store, _name, arrival.Key, arrival.Revision).HasPassedAsync(cancellationToken).InPlace();
         }
         finally
         {
@@ -78,8 +78,10 @@ internal sealed class LocalBarrier
             HeldLease held = await lease.GetAsync(cancel).InPlace();
             string key = BarrierLease.KeyOf(_name, held, index);
             Transaction put = Transaction.Always(Operation.Put(key, "", new PutOptions { Lease = held.Id }));
-            if (await _store.TryCommitAsync(put, cancel).InPlace() is { } written)
-                arrival = new Arrival(lease, held, key, written.Revision);
+            long? revision = (await _store.TryCommitAsync(put, cancel).InPlace())?.Revision
+                ?? (await _store.GetAsync(key, cancellationToken: cancel).InPlace())?.CreateRevision;
+            if (revision is not null)
+                arrival = new Arrival(lease, held, key, revision.Value);
         }
         catch (RaftKvException gone) when (gone.Error == RaftKvError.LeaseNotFound)
         {
