@@ -45,7 +45,7 @@ internal static class WorkChecks
         else if (job is { IsOverdue: true, Run: not null })
         {
             yield return ($"is overdue: its run for {job.NextRun:u} waits for an earlier run.",
-                "Wait until the job has caught up. If this repeats, make the job faster or run it less often.");
+                "If that run is stuck, run `raftkv jobs cancel NAME`. Otherwise wait, and consider running the job less often.");
         }
         else if (job.IsOverdue)
         {
