@@ -12,6 +12,9 @@ public static class StoreSimulation
     private const double LongShare = 0.1;
     private const double ApplicationShare = 0.25;
 
+    // A store is full only briefly. So of the remaining scenarios, these have the quota, together with many other workloads.
+    private const double QuotaShare = 0.12;
+
     private static readonly WorkloadKind[] Kinds =
     [
         new("jobs", JobWorkload.Draw, static (app, settings) => new JobWorkload(app, settings)),
@@ -42,14 +45,17 @@ public static class StoreSimulation
         if (scenario.Steps.Any(static step => step.Words == "witness"))
             return scenario;
         // The first build has no leases, which nearly all of these workloads need.
-        if (!isLong && (scenario.Build == Builds.First || !random.Chance(ApplicationShare)))
+        if (!isLong && scenario.Build == Builds.First)
             return scenario;
-        double share = random.Chance(0.6) ? 0.25 : 0.6;
+        bool isForQuota = !isLong && !random.Chance(ApplicationShare);
+        if (isForQuota && (scenario.DemandsProgress || !random.Chance(QuotaShare)))
+            return scenario;
+        double share = !isForQuota && random.Chance(0.6) ? 0.25 : 0.6;
         List<ScenarioStep> steps = [];
         foreach (WorkloadKind kind in Kinds)
         {
             SplittableRandom own = random.Fork(kind.Name);
-            if (own.Chance(share))
+            if (own.Chance(share) || (isForQuota && kind.Name == "quota"))
                 kind.Draw(new WorkloadPlan(kind.Name, scenario, own, steps));
         }
         // The workloads' settings come first, because a store takes its options when the first action opens it.

@@ -24,6 +24,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
     private long _consumeAt = long.MaxValue;
     private long _compactAt;
     private long _faultAt;
+    private bool _hasFilled;
 
     public QuotaWorkload(SimulatedApplication app) => (_app, app.StoreBytesMax) = (app, QuotaBytes);
 
@@ -55,6 +56,8 @@ internal sealed class QuotaWorkload : FeatureWorkload
         _faultAt = _app.Monitor.Faults == FaultClasses.None ? _faultAt : _app.Now;
         foreach (Replica replica in _app.Replicas.Where(static one => one.Node.Machine is KeyValueStateMachine { Alarms.Count: > 0 }))
             _app.Require(replica.Store.Status.WriteRefusal is not null, $"Member {replica.Node.Id} refuses writes, and does not report it.");
+        if (_hasFilled && _app.Leader?.Store.Status.WriteRefusal is not null)
+            _app.Exercised(Feature.Quota);
         if (_app.Now < _compactAt || !_app.Cluster.Nodes.Any(_app.Monitor.IsFull) || _app.Leader is not { } leader)
             return;
         _compactAt = _app.Now + Second;
@@ -84,7 +87,7 @@ internal sealed class QuotaWorkload : FeatureWorkload
         catch (RaftKvException full) when (full.Error == RaftKvError.NoSpace)
         {
             _app.Exercised(Feature.Quota);
-            _consumeAt = _app.Now + random.Next(Second);
+            (_hasFilled, _consumeAt) = (true, _app.Now + random.Next(4 * Second));
         }
     }
 
