@@ -69,16 +69,19 @@ public sealed partial class ServerToolTests
     [Fact]
     public async Task The_tool_forces_an_erasure_that_waits_for_failing_backups()
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "Windows cannot replace a link to a folder with a file.");
         using TemporaryFolder folder = new();
-        string backups = Directory.CreateDirectory(Path.Combine(folder.Path, "backups")).FullName;
+        (string backups, string obstacle) = (Path.Combine(folder.Path, "backups"), Path.Combine(folder.Path, "obstacle"));
+        // A link can be replaced atomically. A folder that is missing even briefly ends the backup chain, and then no erasure waits.
+        Directory.CreateSymbolicLink(backups, Directory.CreateDirectory($"{backups}-files").FullName);
         await using TestServer server = await TestServer.StartAsync($"--backup-folder={backups}", "--backup-interval=1s");
         Task<string> SucceedAsync(params string[] command) => Tool.SucceedAsync([.. command, $"--endpoints={server.Url}"]);
         async Task<JsonNode> ReportAsync(params string[] command) =>
             JsonNode.Parse((await Tool.RunAsync([.. command, "-o", "json", $"--endpoints={server.Url}"])).Output)!;
         await SucceedAsync("put", "customer", "Ada");
         await Until.True(async () => (await ReportAsync("doctor"))["lastBackupAgeSeconds"] is not null, "the first backup is saved");
-        Directory.Move(backups, $"{backups}-away");
-        await File.WriteAllTextAsync(backups, "a file where the folder should be", Cancel);
+        await File.WriteAllTextAsync(obstacle, "a file where the folder should be", Cancel);
+        File.Move(obstacle, backups, overwrite: true);
         await SucceedAsync("delete", "customer", "--yes");
         Assert.NotNull((await ReportAsync("erase", "--yes", "--wait=0"))["pending"]);
 

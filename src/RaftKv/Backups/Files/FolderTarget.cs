@@ -46,8 +46,20 @@ internal sealed class FolderTarget(string folder) : IBackupTarget
         }
     }
 
-    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken) => Task.FromResult<IReadOnlyList<string>>(
-        Directory.Exists(_folder) ? [.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))] : []);
+    // Only a missing folder counts as empty. An empty list ends the backup chain, so any other error must fail the call.
+    public Task<IReadOnlyList<string>> ListAsync(CancellationToken cancellationToken)
+    {
+        if (File.Exists(_folder))
+            throw new IOException($"{_folder} is a file, but backups need a folder.");
+        try
+        {
+            return Task.FromResult<IReadOnlyList<string>>([.. Directory.EnumerateFiles(_folder).Select(static path => Path.GetFileName(path))]);
+        }
+        catch (DirectoryNotFoundException)
+        {
+            return Task.FromResult<IReadOnlyList<string>>([]);
+        }
+    }
 
     public Task DeleteAsync(string name, CancellationToken cancellationToken)
     {
