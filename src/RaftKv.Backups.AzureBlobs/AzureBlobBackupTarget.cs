@@ -39,14 +39,15 @@ public static class AzureBlobBackupTarget
         if (url is not { IsAbsoluteUri: true, Scheme: "https" or "http", UserInfo: "", Fragment: "" }
             || url.AbsolutePath.Split('/', 3) is not [_, { Length: > 0 } name, .. var prefix])
         {
-            throw new ArgumentException("Write https://account.blob.core.windows.net/container/prefix, or azblob://container/prefix.");
+            throw new ArgumentException(
+                "The URL must have the form https://account.blob.core.windows.net/container/prefix, or azblob://container/prefix.");
         }
         Uri address = new($"{url.GetLeftPart(UriPartial.Authority)}/{name}{url.Query}");
         BlobContainerClient container = url switch
         {
             _ when url.Query.Contains("sig=", StringComparison.Ordinal) => new(address, options),
             { Query: "", Scheme: "https" } => new(address, new DefaultAzureCredential(), options),
-            _ => throw new ArgumentException("Give the URL a complete shared access signature, or use https and no query."),
+            _ => throw new ArgumentException("The URL must either contain a complete shared access signature, or use https and have no query."),
         };
         return Create(container, Uri.UnescapeDataString(string.Concat(prefix)));
     }

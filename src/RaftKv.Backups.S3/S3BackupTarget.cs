@@ -48,7 +48,10 @@ public static class S3BackupTarget
     {
         ArgumentNullException.ThrowIfNull(url);
         if (url is not { IsAbsoluteUri: true, Scheme: "s3", Host.Length: > 0, IsDefaultPort: true, Fragment: "" })
-            throw new ArgumentException("Write s3://bucket/prefix. For another service than Amazon's, add ?endpoint=https://host:port.");
+        {
+            throw new ArgumentException(
+                "The URL must have the form s3://bucket/prefix. For a service other than Amazon S3, add ?endpoint=https://host:port.");
+        }
         NameValueCollection query = HttpUtility.ParseQueryString(url.Query);
         if (query.AllKeys.Any(key => key is not ("region" or "endpoint" or "addressing") || query.GetValues(key) is not [{ Length: > 0 }]))
             throw new ArgumentException("The URL's query may only set region, endpoint and addressing, each once.");
@@ -61,7 +64,8 @@ public static class S3BackupTarget
         {
             [""] => null,
             [{ Length: > 0 } key, { Length: > 0 } secret] => new(Uri.UnescapeDataString(key), Uri.UnescapeDataString(secret)),
-            _ => throw new ArgumentException("Write keys as s3://key:secret@bucket, or leave them out to use the SDK's credentials."),
+            _ => throw new ArgumentException(
+                "Credentials in the URL must have the form s3://key:secret@bucket. Omit them to use the SDK's credentials."),
         };
         // Creating a client may query the instance's metadata, and fail. That must not delay or prevent the store's start.
         Lazy<IAmazonS3> client = new(() => Connect(region, endpoint, query["addressing"], keys, http), LazyThreadSafetyMode.PublicationOnly);

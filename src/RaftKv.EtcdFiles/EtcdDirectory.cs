@@ -70,7 +70,7 @@ public sealed class EtcdDirectory : IDisposable
         string files = Path.Combine(member, "snap");
         string database = Path.Combine(files, "db");
         if (!File.Exists(database))
-            throw new EtcdFileException(database, $"is missing, so the keys are not there. {Advice}");
+            throw new EtcdFileException(database, $"is missing, so the keys cannot be read. {Advice}");
         BoltFile opened = BoltFile.Open(database);
         try
         {
@@ -105,7 +105,10 @@ public sealed class EtcdDirectory : IDisposable
             // The leader sent a snapshot that etcd had not installed yet. Read that database instead.
             string received = Path.Combine(files, later.Index.ToString("x16", CultureInfo.InvariantCulture) + ".snap.db");
             if (!File.Exists(received) || received == database.Path)
-                throw new EtcdFileException(database.Path, $"ends at entry {included}, and {received} with what follows is missing. {Advice}");
+            {
+                throw new EtcdFileException(
+                    database.Path, $"ends at entry {included}, and the snapshot {received} with the later entries is missing. {Advice}");
+            }
             database.Dispose();
             BoltFile newer = BoltFile.Open(received);
             try
@@ -151,8 +154,8 @@ public sealed class EtcdDirectory : IDisposable
             if ((entry.IsConfiguration && entry.Index > Known) || (isLearnerUnknown && isLearnersMaxAFlag && entry.Index > Included))
             {
                 throw new EtcdFileException(
-                    logFolder, $"ends in a change of members (entry {entry.Index}) that might not be committed; "
-                        + "start etcd again, wait until the change is complete, and stop it.");
+                    logFolder, $"ends with a membership change (entry {entry.Index}) that might not be committed; start etcd again, "
+                        + "wait until the change is complete, and stop it.");
             }
             if (entry.Index <= Known && !isLearnerUnknown)
                 Members.Apply(entry);

@@ -50,7 +50,7 @@ public sealed class KeyCursor
         if (!_entries.MoveNext())
             return false;
         if (!EtcdDatabase.TryReadPlace(_entries.Key, out long revision, out long order, out bool isDeletion) || order > int.MaxValue)
-            throw Damaged("names no revision");
+            throw Damaged("has no valid revision");
         (Revision, Order, IsDeletion) = (revision, (int)order, isDeletion);
         (_key, _value, CreateRevision, Version, Lease) = (default, default, 0, 0, 0);
         ReadOnlySpan<byte> record = _entries.Value;
@@ -77,7 +77,7 @@ public sealed class KeyCursor
             }
         }
         if (fields.IsMalformed || (_key.Length > 0 && !isDeletion && (Version < 1 || CreateRevision < 1 || CreateRevision > revision)))
-            throw Damaged("holds no version of a key");
+            throw Damaged("is not a valid key-value record");
         return true;
     }
 
@@ -85,5 +85,5 @@ public sealed class KeyCursor
         record.Overlaps(part, out int start) ? (start, part.Length) : default;
 
     private EtcdFileException Damaged(string what) =>
-        EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entries.Key)} of its keys {what}");
+        EtcdFileException.Damaged(_database.Path, 0, $"the entry {Convert.ToHexString(_entries.Key)} in its key bucket {what}");
 }

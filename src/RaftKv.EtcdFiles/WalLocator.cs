@@ -27,9 +27,9 @@ internal static class WalLocator
         if (Read(named) is not { } other || End(other) == End(own))
             return inner;
         throw new EtcdFileException(
-            named, $"holds a log of etcd, and {inner} holds another that fits the database. If {member} was restored or put there since etcd last "
-                + $"ran, the one in {named} is old: remove the files *.wal in it. Only if etcd has run on this very database with that --wal-dir, "
-                + $"move {inner} away instead.");
+            named, $"holds an etcd log, but {inner} holds another log that matches the database. If {member} was restored or copied since etcd last "
+                + $"ran, the log in {named} is outdated: remove the files *.wal in it. "
+                + $"Move {inner} away instead only if etcd has run on this same database with that --wal-dir.");
     }
 
     // Checks that the log in --wal-dir belongs to this restore. A restore writes a snapshot with term 1 at the database's last index, and records it

@@ -14,7 +14,8 @@ internal sealed class CompletionWrites
         if (transaction.Failure.Count > 0)
         {
             throw new ArgumentException(
-                "The transaction has an Else branch, but a false condition fails the run. Wrap it in Operation.Nested.", nameof(transaction));
+                "The transaction must not have an Else branch, because a false condition fails the run. To use one, "
+                + "wrap the transaction in Operation.Nested.", nameof(transaction));
         }
         lock (_transactions)
         {

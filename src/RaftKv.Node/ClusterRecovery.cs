@@ -142,7 +142,7 @@ public static class ClusterRecovery
         // Ignore Peers: with discovery, the state is restored on one replica only, and the other replicas join it.
         options = options.WithoutPeers();
         if (options.FoundsNothing)
-            throw Wrong("A member that joins a cluster gets its state from that cluster, and cannot bootstrap one.");
+            throw Wrong("A member that joins a cluster gets its state from that cluster, and cannot bootstrap a new cluster.");
         Opening.Guard(() =>
         {
             IStorageDirectory root = options.Storage ?? OsDirectory.Open(options.DataDirectory!);

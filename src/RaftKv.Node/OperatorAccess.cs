@@ -91,13 +91,17 @@ public sealed class OperatorAccess
     {
         // Older releases cannot read the handshake of an operator, and do not use TLS if they have a secret.
         if (refusal.IsRemote && (refusal.Code == RefusalCode.Malformed || (lacksTls && refusal.Code == RefusalCode.SecretMissing)))
-            return Failure(RaftKvError.FormatNotSpoken, $"The member at {place} runs an older release, which serves no operators. Upgrade it.");
+        {
+            return Failure(
+                RaftKvError.FormatNotSpoken, $"The member at {place} runs an older release, which does not accept operator connections. Upgrade it.");
+        }
         string reason = refusal.Reason.TrimEnd('.');
         string? advice = refusal.Code switch
         {
-            RefusalCode.OperatorsNotServed => "serves no operators on this port. A server accepts them on its client port. An application accepts "
-                + "them once its store is open, unless ServesOperators is off",
-            RefusalCode.Unsecured => "serves no operators, because its cluster has neither a shared secret nor certificates. Set one of them",
+            RefusalCode.OperatorsNotServed => "does not accept operator connections on this port. A server accepts them on its client port. "
+                + "An application accepts them once its store is open, unless ServesOperators is off",
+            RefusalCode.Unsecured =>
+                "does not accept operator connections, because its cluster has neither a shared secret nor certificates. Set one of them",
             RefusalCode.WrongSecret => "has another shared secret",
             RefusalCode.WrongCluster => $"does not belong to cluster {ClusterId}. Specify its ClusterId",
             // This may also be another cluster, because a refusal in that cluster's frame format cannot be read.

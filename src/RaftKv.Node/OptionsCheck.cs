@@ -67,7 +67,7 @@ internal static class OptionsCheck
         if (options.Members.Count > 0 && options.FoundsNothing && !options.FindsPeers)
         {
             string joins = options.JoinThrough is null ? nameof(options.JoinsExisting) : nameof(options.JoinThrough);
-            yield return $"Members bootstraps a cluster and {joins} joins one; set one of them.";
+            yield return $"Members and {joins} are both set. Set only one: Members bootstraps a new cluster, and {joins} joins an existing cluster.";
         }
         foreach ((NodeId id, EndPoint address) in options.Members.OrderBy(pair => pair.Key.Value))
         {
@@ -96,7 +96,7 @@ internal static class OptionsCheck
         if (options.Connections is not null && options.JoinThrough is not null && options.Address is null)
             yield return "A node that joins a cluster over Connections needs Address, so that the members can reach it.";
         if (options.OpenTransport is not null && (options.Listen is not null || options.ListenSocket is not null))
-            yield return "Set OpenTransport, or Listen or ListenSocket: a custom transport opens its own sockets.";
+            yield return "OpenTransport cannot be combined with Listen or ListenSocket, because a custom transport opens its own sockets.";
         if (options.OpenTransport is not null && options.JoinThrough is not null)
             yield return "JoinThrough needs TCP: with OpenTransport set JoinsExisting, and add the member at the leader.";
         if (options.FoundsNothing && !isReached && !options.FindsPeers)
@@ -149,7 +149,7 @@ internal static class OptionsCheck
         if (!options.FindsPeers)
         {
             if (!options.MayFound)
-                yield return "MayFound is off, which needs Peers: without it set JoinsExisting or JoinThrough.";
+                yield return "MayFound can be turned off only with Peers. Without Peers, set JoinsExisting or JoinThrough instead.";
             yield break;
         }
 
@@ -178,7 +178,10 @@ internal static class OptionsCheck
         else if (options.Peers is null && listens is null && options.Connections is null)
             yield return "PeerSource needs Listen or ListenSocket, so that the other replicas can reach this one.";
         else if (!isLocal && options.SharedSecret is null && options.Certificates is null)
-            yield return $"{name} reaches beyond loopback, and any client that joins receives all data: set SharedSecret or certificates.";
+        {
+            yield return $"{name} is not limited to loopback addresses, and any client that joins receives all data: "
+                + "set SharedSecret or certificates.";
+        }
     }
 
     private static IPEndPoint? ListensAt(RaftNodeOptions options) => options.ListenSocket?.LocalEndPoint as IPEndPoint;

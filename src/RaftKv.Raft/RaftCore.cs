@@ -291,7 +291,7 @@ public sealed class RaftCore
     {
         ArgumentNullException.ThrowIfNull(ready);
         if (!ready.BelongsTo(_protocol.Outbox))
-            throw new ArgumentException("A Ready goes back to the core that made it.", nameof(ready));
+            throw new ArgumentException("This Ready was created by another RaftCore. Return it to the core that created it.", nameof(ready));
         _protocol.Outbox.TakeBack(ready);
     }
 }

@@ -168,7 +168,7 @@ public sealed class EmbeddedToolTests
     public async Task An_application_can_disable_operator_access()
     {
         await using EmbeddedMembers cluster = await new EmbeddedMembers { ServesOperators = false }.StartAsync(1);
-        await cluster.FailAsync("serves no operators on this port", "status");
+        await cluster.FailAsync("does not accept operator connections on this port", "status");
     }
 
     [Fact]

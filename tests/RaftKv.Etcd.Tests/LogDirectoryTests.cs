@@ -126,7 +126,7 @@ public sealed class LogDirectoryTests : IDisposable
         await RefusedAsync("was not written by the restore", Wal("wal"));
         await RestoreAsync();
 
-        await RefusedAsync("holds another that fits the database", Wal("wal"));
+        await RefusedAsync("holds another log that matches the database", Wal("wal"));
         Array.ForEach(Directory.GetFiles(At("wal"), "*.wal"), File.Delete);
         await RefusedAsync("before it was replaced", Wal("wal"));
         Directory.Delete(At("wal/raftkv"), recursive: true);
@@ -146,7 +146,7 @@ public sealed class LogDirectoryTests : IDisposable
             File.Copy(file, At($"wal/{Path.GetFileName(file)}"));
         await PutByEtcdAsync("b");
 
-        await RefusedAsync("holds no log of an etcd", Wal("unmounted"));
+        await RefusedAsync("holds no etcd log", Wal("unmounted"));
         Assert.Equal(3, await PutAsync("c", Wal("wal")));
     }
 

@@ -175,7 +175,7 @@ public sealed class OfflineToolTests : IDisposable
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --name=a", "--name is for servers")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --members=1=a:1,1=b:1", "Member 1 is listed twice")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --members=a=a:1", "--members cannot be read")]
-    [InlineData("snapshot restore @backup --data-dir=@new --embedded --members=1=a:1 --node-id=2", "names no member 2")]
+    [InlineData("snapshot restore @backup --data-dir=@new --embedded --members=1=a:1 --node-id=2", "has no member 2")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --node-id=-1", "--node-id must be")]
     [InlineData("snapshot restore @backup --data-dir=@new --embedded --bump-revision=9223372036854775807", "--bump-revision must be")]
     [InlineData("snapshot restore @snapshot --data-dir=@app --embedded", "already")]

@@ -116,7 +116,7 @@ public sealed partial class ServerToolTests
         Assert.Equal(RaftKvError.AccessDenied, denied.Error);
 
         (int exitCode, string refusal) = await Tool.RunAsync(["get", "a", $"--peers={peer}", "--cluster-id=etcd", .. tls]);
-        Assert.Equal((1, true), (exitCode, refusal.Contains("serves no operators on this port", StringComparison.Ordinal)));
+        Assert.Equal((1, true), (exitCode, refusal.Contains("does not accept operator connections on this port", StringComparison.Ordinal)));
     }
 
     [Fact, External]
@@ -128,7 +128,9 @@ public sealed partial class ServerToolTests
             $"--listen-peer-urls=http://{peer}", $"--initial-advertise-peer-urls=http://{peer}", $"--initial-cluster=default=http://{peer}");
 
         (int exitCode, string output) = await Tool.RunAsync("status", $"--peers={peer}", "--cluster-id=etcd", "--secret=any");
-        Assert.Equal((1, $"The member at {peer} runs an older release, which serves no operators. Upgrade it."), (exitCode, output.TrimEnd()));
+        Assert.Equal(
+            (1, $"The member at {peer} runs an older release, which does not accept operator connections. Upgrade it."),
+            (exitCode, output.TrimEnd()));
         await Tool.SucceedAsync("status", $"--endpoints={server.Url}");
     }
 

@@ -19,7 +19,7 @@ public sealed class TakeoverRefusalTests
         if (await TestServer.StartEtcdAsync($"--data-dir={sample.Root}") is not { } etcd)
             return;
         await using (etcd)
-            Assert.Contains("an etcd still runs on it", await RefuseAsync(sample.Root), StringComparison.Ordinal);
+            Assert.Contains("in use by a running etcd", await RefuseAsync(sample.Root), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -27,7 +27,7 @@ public sealed class TakeoverRefusalTests
     {
         using EtcdSample sample = new(Sample);
         Directory.Delete(Path.Combine(sample.Root, "member/wal"), recursive: true);
-        Assert.Contains("holds no log of an etcd", await RefuseAsync(sample.Root), StringComparison.Ordinal);
+        Assert.Contains("holds no etcd log", await RefuseAsync(sample.Root), StringComparison.Ordinal);
         Assert.Equal(["member"], Directory.GetFileSystemEntries(sample.Root).Select(Path.GetFileName));
     }
 

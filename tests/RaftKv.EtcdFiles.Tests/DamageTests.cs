@@ -10,7 +10,7 @@ public sealed class DamageTests
 
     [Theory]
     [InlineData("member/snap/db", "db is missing")]
-    [InlineData("member/wal/0000000000000000-0000000000000000.wal", "wal holds no log")]
+    [InlineData("member/wal/0000000000000000-0000000000000000.wal", "wal holds no etcd log")]
     public void A_missing_file_is_named_in_the_error(string file, string sentence)
     {
         using EtcdSample sample = new(Sample);
@@ -24,7 +24,7 @@ public sealed class DamageTests
         using EtcdSample sample = new(Sample);
         using FileStream running = new(Path.Combine(sample.Root, "member/snap/db"), FileMode.Open, FileAccess.ReadWrite, FileShare.None);
         EtcdFileException refused = Assert.Throws<EtcdFileException>(() => EtcdDirectory.Open(sample.Root));
-        Assert.Contains("an etcd still runs on it", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("in use by a running etcd", refused.Message, StringComparison.Ordinal);
     }
 
     [Fact]

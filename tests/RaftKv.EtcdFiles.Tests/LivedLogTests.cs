@@ -66,7 +66,7 @@ public sealed class LivedLogTests : IDisposable
         LaterEtcd.ConvertDirectory(_directory, "3.7.0");
         Read("1/1 s2/9 c9");
         EtcdFileException refused = Assert.Throws<EtcdFileException>(() => EtcdDirectory.Open(_directory));
-        Assert.Contains("0000000000000009.snap.db with what follows is missing", refused.Message, StringComparison.Ordinal);
+        Assert.Contains("0000000000000009.snap.db with the later entries is missing", refused.Message, StringComparison.Ordinal);
     }
 
     public void Dispose() => _sample.Dispose();

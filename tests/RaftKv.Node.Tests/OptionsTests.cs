@@ -86,7 +86,7 @@ public sealed class OptionsTests
             Members = new Dictionary<NodeId, EndPoint> { [new NodeId(1)] = new IPEndPoint(IPAddress.Loopback, 1) },
         };
         RaftKvException thrown = Assert.Throws<RaftKvException>(() => OptionsCheck.Require(options));
-        Assert.Contains("Members bootstraps a cluster and JoinsExisting joins one", thrown.Message, StringComparison.Ordinal);
+        Assert.Contains("Members and JoinsExisting are both set", thrown.Message, StringComparison.Ordinal);
         Assert.Contains("needs Listen or ListenSocket", thrown.Message, StringComparison.Ordinal);
     }
 

@@ -50,16 +50,16 @@ public sealed class HistoryFileTests
     }
 
     [Theory]
-    [InlineData("0 c1 call put x 1", "begins with the line")]
-    [InlineData("raftkv-history 1\n0 c1 ok 2 + .", "Line 2: c1 is answered without having called")]
-    [InlineData("raftkv-history 1\n0 c1 call put x 1\n\n1 c1 call put x 2", "Line 4: c1 calls while a call of it is open")]
-    [InlineData("raftkv-history 1\n0 c1 call push x", "Line 2: 'push x' is no step")]
-    [InlineData("raftkv-history 1\n0 c1 call txn x=1 put y 2", "a transaction has its conditions before a ?")]
-    [InlineData("raftkv-history 1\n0 c1 call get %4", "a % is followed by two hexadecimal digits")]
-    [InlineData("raftkv-history 1\nnow c1 call get x", "is no event")]
+    [InlineData("0 c1 call put x 1", "must begin with the line")]
+    [InlineData("raftkv-history 1\n0 c1 ok 2 + .", "Line 2: Client c1 received a response, but has no call")]
+    [InlineData("raftkv-history 1\n0 c1 call put x 1\n\n1 c1 call put x 2", "Line 4: Client c1 started a call while its previous call")]
+    [InlineData("raftkv-history 1\n0 c1 call push x", "Line 2: 'push x' is not a valid step")]
+    [InlineData("raftkv-history 1\n0 c1 call txn x=1 put y 2", "is not a valid transaction")]
+    [InlineData("raftkv-history 1\n0 c1 call get %4", "% must be followed by two hexadecimal digits")]
+    [InlineData("raftkv-history 1\nnow c1 call get x", "is not a valid event")]
     [InlineData("raftkv-history 1\n0 c1 ok x + .", "Line 2")]
-    [InlineData("raftkv-history 1\n0 w1 batch 2 2:set:x:1", "is no change")]
-    [InlineData("raftkv-history 1\n0 w1 hopes 2", "nothing that a history tells")]
+    [InlineData("raftkv-history 1\n0 w1 batch 2 2:set:x:1", "is not a valid change")]
+    [InlineData("raftkv-history 1\n0 w1 hopes 2", "is not a valid history event")]
     public void A_malformed_history_is_rejected_with_its_line_number(string text, string message) =>
         Assert.Contains(message, Assert.Throws<FormatException>(() => HistoryFile.Read(text)).Message, StringComparison.Ordinal);
 

@@ -108,7 +108,7 @@ public sealed class LogDirectoryTests : IDisposable
             RaftKvException locked = await Assert.ThrowsAsync<RaftKvException>(() => KeyValueStore.OpenAsync(Options("copy", "log")));
             Assert.Equal(RaftKvError.DirectoryLocked, locked.Error);
         }
-        Assert.Contains("is a copy", Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(At("copy"), "next")).Message,
+        Assert.Contains("copied or moved", Assert.Throws<RaftKvException>(() => StoreRecovery.ForceNewCluster(At("copy"), "next")).Message,
             StringComparison.Ordinal);
 
         Copy("log", "copied-log");

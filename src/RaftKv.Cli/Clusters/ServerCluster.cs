@@ -86,8 +86,8 @@ internal sealed class ServerCluster(string[] named, EtcdCredentials credentials)
     {
         IReadOnlyList<MemberView> all = await SurveyAsync(cancellationToken).ConfigureAwait(false);
         MemberView leader = all.Where(view => view.Leads).MaxBy(view => view.Term)
-            ?? throw new IOException("The leader is unreachable, and only the leader can transfer leadership. "
-                + "If there is one, add it to --endpoints.");
+            ?? throw new IOException("The leader is unreachable, and only the leader can transfer leadership. If the cluster has a leader, "
+                + "add its address to --endpoints.");
         await Member(leader.Address).Administration.MoveLeaderAsync(unchecked((ulong)member.Id), cancellationToken).ConfigureAwait(false);
     }
 

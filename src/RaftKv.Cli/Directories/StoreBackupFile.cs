@@ -62,7 +62,7 @@ internal sealed class StoreBackupFile(string path, string? unwrapped = null) : I
             {
                 read = RandomAccess.Read(handle, destination, offset);
                 if (read == 0)
-                    throw new StorageCorruptException(path, offset, "the file ends there, so the backup is incomplete");
+                    throw new StorageCorruptException(path, offset, "the file ends unexpectedly, so the backup is incomplete");
             }
         }
 

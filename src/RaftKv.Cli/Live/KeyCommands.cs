@@ -89,7 +89,7 @@ internal static class KeyCommands
             {
                 ({ } given, null) => Encoding.UTF8.GetBytes(given),
                 (null, { } path) => await ReadValueAsync(path, cancellationToken).ConfigureAwait(false),
-                _ => throw new IOException("Give the value either after the key or by --file."),
+                _ => throw new IOException("Specify the value exactly once: either as an argument after the key, or with --file."),
             };
             byte[] name = KeyText.Parse(parsed.GetValue(key)!, parsed.GetValue(isHex));
             long revision = (await cluster.PutAsync(name, value, cancellationToken).ConfigureAwait(false)).Revision;

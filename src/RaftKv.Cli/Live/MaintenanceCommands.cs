@@ -16,7 +16,7 @@ internal static class MaintenanceCommands
         Command command = new("compact", "discard the history before a revision") { revision, isSure };
         return options.Bind(command, async (cluster, parsed, format, cancellationToken) =>
         {
-            long kept = parsed.GetValue(revision) is > 0 and var given ? given : throw new IOException("Revisions begin at 1.");
+            long kept = parsed.GetValue(revision) is > 0 and var given ? given : throw new IOException("The revision must be 1 or more.");
             output.Confirm(parsed.GetValue(isSure),
                 $"All history before revision {kept} will be lost, and watches that are further behind will fail.");
             await cluster.CompactAsync(kept, cancellationToken).ConfigureAwait(false);

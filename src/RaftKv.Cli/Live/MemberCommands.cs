@@ -136,7 +136,7 @@ internal static class MemberCommands
         {
             [var member] => member,
             [] => throw new IOException($"The cluster has no member '{named}'. Its members are {string.Join(", ", members)}."),
-            _ => throw new IOException($"'{named}' may be {string.Join(" or ", found.AsEnumerable())}; specify the member's ID."),
+            _ => throw new IOException($"'{named}' is ambiguous: it may be {string.Join(" or ", found.AsEnumerable())}; specify the member's ID."),
         };
     }
 

@@ -36,7 +36,8 @@ internal sealed class ClientPorts(ServerSettings settings, EtcdTls? tls)
                 connection.Features.Set(listener);
                 return next(connection);
             }));
-            ports.Listen(listener.Address, listener.IsSecure ? tls ?? throw new UnreachableException("A secure port has certificates.") : null);
+            ports.Listen(listener.Address, listener.IsSecure ? tls ?? throw new UnreachableException(
+                "A TLS port was configured without certificates.") : null);
         }
         kestrel.Limits.Http2.MaxStreamsPerConnection = settings.StreamsMax;
     }

@@ -115,7 +115,7 @@ internal sealed class BackupFolder
         if (!source.IsFolder)
         {
             return Array.Find<Option>([_revision, _time, _history], option => parsed.GetResult(option) is not null) is { } given
-                ? throw new SettingsException($"{given.Name} applies only to a backup folder, and {source.Place} is not one")
+                ? throw new SettingsException($"{given.Name} applies only to a backup folder, and {source.Place} is not a backup folder")
                 : null;
         }
         if (parsed.GetValue(_revision) <= 0)

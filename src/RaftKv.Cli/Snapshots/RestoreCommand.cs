@@ -135,7 +135,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
         ];
         EtcdMemberInfo? self = parsed.GetValue(_name) is not { } one
             ? null
-            : Array.Find(members, member => member.Name == one) ?? throw new SettingsException($"--initial-cluster names no member \"{one}\"");
+            : Array.Find(members, member => member.Name == one) ?? throw new SettingsException($"--initial-cluster has no member \"{one}\"");
         return (members, self);
     }
 
@@ -185,7 +185,7 @@ internal sealed class RestoreCommand(ToolOutput output, BackupKeyFiles keys)
         IReadOnlyDictionary<NodeId, EndPoint> members = ReadMembers(parsed.GetValue(_members) ?? "");
         NodeId[] made = parsed.GetValue(_nodeId) is { } one ? [new NodeId(one)] : members.Count > 0 ? [.. members.Keys.Order()] : [new NodeId(1)];
         if (members.Count > 0 && !members.ContainsKey(made[0]))
-            throw new SettingsException($"--members names no member {made[0]}");
+            throw new SettingsException($"--members has no member {made[0]}");
         string[] directories = [.. made.Select(member => made.Length == 1 ? folder : Path.Combine(folder, member.ToString()))];
         if (Array.Find(directories, DataLayout.HoldsMember) is { } taken)
             throw new IOException($"{taken} holds the data of a server; specify a directory that does not exist yet.");

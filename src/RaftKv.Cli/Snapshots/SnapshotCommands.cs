@@ -61,7 +61,7 @@ internal static class SnapshotCommands
         if (BucketUrl.Is(place))
         {
             BucketFile file = BucketFile.Of(place)
-                ?? throw new SettingsException($"{UrlText.Redact(place)} names no file; end its path with a name, such as a.db");
+                ?? throw new SettingsException($"{UrlText.Redact(place)} has no file name; end its path with a name, such as a.db");
             return (file.ToString(), await file.UploadAsync(fill, cancellationToken).ConfigureAwait(false));
         }
         await AtomicFile.WriteAsync(place, fill).ConfigureAwait(false);

@@ -121,9 +121,8 @@ internal sealed class DirectoryTakeover(ServerSettings settings, ICertificateSou
         catch (Exception e) when (e is RaftKvException or UnauthorizedAccessException || (e is IOException and not EtcdFileException))
         {
             throw new IOException(
-                $"etcd's data cannot be converted in {_data} ({e.Message.TrimEnd('.')}); "
-                + "make sure that the directory is writable and has as much free space as the database takes, and start again. "
-                + "Nothing of etcd was changed.", e);
+                $"etcd's data cannot be converted in {_data} ({e.Message.TrimEnd('.')}); make sure that the directory is writable and has as much "
+                + "free space as the database takes, and start again. The files of etcd were not changed.", e);
         }
     }
 

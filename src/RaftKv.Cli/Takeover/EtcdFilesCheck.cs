@@ -53,8 +53,8 @@ internal static class EtcdFilesCheck
             if (!areLater || (backup is null && begin == source.Log.LastIndex))
                 return EtcdOrigin.Of(dataDirectory, backup, null);
             return backup is null ? null : throw new IOException(
-                $"{DataLayout.Member(dataDirectory)} holds a restored backup that was written after {store} was made, or was copied later. To "
-                    + $"serve the backup, move {store} out of {dataDirectory}; to keep what was served until now, run raftkv discard-etcd --force.");
+                $"{DataLayout.Member(dataDirectory)} holds a restored backup that was written or copied after {store} was created. "
+                + $"To serve the backup, move {store} out of {dataDirectory}; to keep the current store, run raftkv discard-etcd --force.");
         }
     }
 

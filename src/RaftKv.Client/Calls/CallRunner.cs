@@ -172,7 +172,7 @@ internal sealed class CallRunner(
     }
 
     /// <summary>Describes why an attempt failed, using the server's message if there is one.</summary>
-    public static string Reason(RpcException failed) => failed.StatusCode == StatusCode.Cancelled ? "There was no response in time."
+    public static string Reason(RpcException failed) => failed.StatusCode == StatusCode.Cancelled ? "The server did not respond before the deadline."
         : failed.Status.DebugException is { } cause ? Innermost(cause).Message
         : failed.Status.Detail;
 

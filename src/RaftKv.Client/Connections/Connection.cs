@@ -127,7 +127,7 @@ internal sealed class Connection : IDisposable
         _renewalChannel.Dispose();
     }
 
-    private static HttpRequestException NoAnswer() => new(HttpRequestError.ConnectionError, "There was no response in time.");
+    private static HttpRequestException NoAnswer() => new(HttpRequestError.ConnectionError, "The server did not respond before the deadline.");
 
     private void Doubt()
     {

@@ -29,7 +29,7 @@ internal static class RequestChecks
     {
         ArgumentNullException.ThrowIfNull(range);
         if (range.Start.IsEmpty)
-            throw new InvalidRequestException(RequestError.KeyEmpty, "The key is empty; a key has at least one byte.");
+            throw new InvalidRequestException(RequestError.KeyEmpty, "The key is empty; a key must have at least one byte.");
     }
 
     public static void CheckBatchBytes(int batchBytes)

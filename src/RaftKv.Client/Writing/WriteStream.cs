@@ -61,7 +61,7 @@ internal sealed class WriteStream
     private async Task RunAsync(Connection at, CancellationToken stopping)
     {
         BackgroundTrace.Suppress();
-        Status ended = new(StatusCode.Unavailable, "The server has ended the call.");
+        Status ended = new(StatusCode.Unavailable, "The server closed the write stream.");
         Task sending = Task.CompletedTask;
         try
         {

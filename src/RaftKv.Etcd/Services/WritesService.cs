@@ -10,7 +10,7 @@ namespace RaftKv.Etcd.Services;
 internal sealed class WritesService(
     KeyValueStore store, KvService keys, CallGate gate, EndlessStreams streams, RequestAdmission admission, TimeProvider time) : Writes.WritesBase
 {
-    private static readonly Status Malformed = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no place in a session");
+    private static readonly Status Malformed = new(StatusCode.InvalidArgument, "raftkv: the write has no request, or no valid session slot");
 
     private readonly Func<PutRequest, ServerCallContext, Task<PutResponse>> _put = keys.Put;
     private readonly Func<DeleteRangeRequest, ServerCallContext, Task<DeleteRangeResponse>> _delete = keys.DeleteRange;

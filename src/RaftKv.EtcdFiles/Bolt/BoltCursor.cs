@@ -78,7 +78,7 @@ public sealed class BoltCursor
         Node node = _path[^1];
         ReadOnlySpan<byte> value = Value;
         if ((BinaryPrimitives.ReadUInt32LittleEndian(Element(node)) & BoltFormat.BucketElement) == 0 || value.Length < BoltFormat.BucketBytes)
-            throw _file.Damaged(node.Page, "should name a bucket and does not");
+            throw _file.Damaged(node.Page, "has an entry that should be a bucket but is not");
         long root = BinaryPrimitives.ReadInt64LittleEndian(value);
         if (root != 0)
             return new BoltCursor(_file, root);
@@ -92,13 +92,13 @@ public sealed class BoltCursor
     private void Descend(long page)
     {
         if (_path.Count == DepthMax)
-            throw _file.Damaged(page, "lies deeper than any tree goes");
+            throw _file.Damaged(page, "exceeds the maximum tree depth");
         byte[] buffer = _buffers[_path.Count] ?? [];
         int length = _file.ReadPage(page, ref buffer);
         _buffers[_path.Count] = buffer;
         _pagesLeft -= length / _file.PageBytes;
         if (_pagesLeft < 0)
-            throw _file.Damaged(page, "is reached twice");
+            throw _file.Damaged(page, "is referenced twice");
         _path.Add(Open(buffer, length, page));
     }
 
@@ -109,7 +109,7 @@ public sealed class BoltCursor
         if (kind is not (BoltFormat.LeafPage or BoltFormat.BranchPage))
             throw _file.Damaged(page, "is neither a leaf nor a branch");
         if (BoltFormat.HeaderBytes + (count * BoltFormat.ElementBytes) > length || (count == 0 && kind == BoltFormat.BranchPage))
-            throw _file.Damaged(page, $"cannot have {count} entries");
+            throw _file.Damaged(page, $"has an invalid entry count of {count}");
         return new Node(bytes, 0, length, page, kind == BoltFormat.LeafPage, count);
     }
 
@@ -136,7 +136,7 @@ public sealed class BoltCursor
         long keyLength = BinaryPrimitives.ReadUInt32LittleEndian(element[8..]);
         long valueLength = BinaryPrimitives.ReadUInt32LittleEndian(element[12..]);
         if (start + keyLength + valueLength > node.Bytes.Length)
-            throw _file.Damaged(node.Page, $"has an entry, number {node.At}, that goes beyond it");
+            throw _file.Damaged(node.Page, $"has an entry, number {node.At}, that extends past the end of the page");
         return ((int)start, (int)keyLength, (int)valueLength);
     }
 }

@@ -53,7 +53,7 @@ public sealed class BoltFile : IDisposable
             {
                 EtcdFileException => e,
                 IOException when LockedResults.Contains(e.HResult) =>
-                    new EtcdFileException(path, "is in use: an etcd still runs on it; stop it first.", e),
+                    new EtcdFileException(path, "is in use by a running etcd; stop etcd first.", e),
                 _ => new EtcdFileException(path, $"cannot be read ({e.Message.TrimEnd('.')}); make it readable for this user.", e),
             };
         }
@@ -89,15 +89,15 @@ public sealed class BoltFile : IDisposable
     internal int ReadPage(long number, ref byte[] buffer)
     {
         if (number < 2 || number >= PageCount)
-            throw Damaged(number, "is referred to, but there is no such page");
+            throw Damaged(number, "is referenced but does not exist");
         if (buffer.Length < PageBytes)
             buffer = new byte[PageBytes];
         Fill(number, buffer.AsSpan(0, PageBytes));
         uint overflow = BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
         if (BinaryPrimitives.ReadInt64LittleEndian(buffer) != number)
-            throw Damaged(number, "holds another page");
+            throw Damaged(number, "has the wrong page number in its header");
         if (overflow >= PageCount - number || (overflow + 1L) * PageBytes > Array.MaxLength)
-            throw Damaged(number, "goes on behind the end of the database");
+            throw Damaged(number, "extends past the end of the database");
         int length = (int)(overflow + 1) * PageBytes;
         if (overflow == 0)
             return length;
@@ -136,7 +136,7 @@ public sealed class BoltFile : IDisposable
                 newest = meta;
         }
         if (newest is not { } found)
-            throw EtcdFileException.Damaged(Path, 0, "neither of the two metas of a database is valid");
+            throw EtcdFileException.Damaged(Path, 0, "both meta pages of the database are invalid");
         (_, _root, PageCount, PageBytes) = found;
     }
 

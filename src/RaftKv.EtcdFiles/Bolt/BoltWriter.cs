@@ -79,7 +79,7 @@ public sealed class BoltWriter : IEntryTarget, IDisposable
         using BoltWriter writer = new(output, layout);
         fill(writer);
         if (writer.Complete() != layout)
-            throw new InvalidOperationException("The content changed between measuring and writing it.");
+            throw new InvalidOperationException("The database content changed after its size was calculated and before it was written.");
         writer.FlushBuffer();
         return writer._digest!.GetHashAndReset();
     }

@@ -115,7 +115,7 @@ public sealed class EtcdLog
                 files.Add(ulong.Parse(name.Groups[1].ValueSpan, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), file);
         }
         if (files.Count == 0)
-            throw new EtcdFileException(folder, "holds no log of an etcd; if the log is in a separate directory, specify it with --wal-dir.");
+            throw new EtcdFileException(folder, "holds no etcd log; if the log is in a separate directory, specify it with --wal-dir.");
         for (int at = 1; at < files.Count; at++)
         {
             if (files.Keys[at] != files.Keys[at - 1] + 1)
@@ -197,7 +197,7 @@ public sealed class EtcdLog
         {
             throw segment.Damaged(kind > 1
                 ? $"is an entry of kind {kind}, which no etcd up to {EtcdVersions.NewestKnown} writes"
-                : $"is no entry that can follow entry {LastIndex}");
+                : $"is not a valid entry after entry {LastIndex}");
         }
         // A later leader has overwritten the log from this index on.
         if (index <= LastIndex)

@@ -66,7 +66,7 @@ internal sealed class SegmentReader : IDisposable
         return false;
     }
 
-    public EtcdFileException Damaged(long offset, string what) => EtcdFileException.Damaged(_file.Name, offset, $"the record there {what}");
+    public EtcdFileException Damaged(long offset, string what) => EtcdFileException.Damaged(_file.Name, offset, $"the record at that offset {what}");
 
     public EtcdFileException Damaged(string what) => Damaged(_offset, what);
 
@@ -80,7 +80,7 @@ internal sealed class SegmentReader : IDisposable
         long left = _file.Length - _offset;
         Span<byte> frame = stackalloc byte[FrameBytes];
         if (left < FrameBytes)
-            return left != 0 && !_isLast ? throw Damaged("is cut off") : false;
+            return left != 0 && !_isLast ? throw Damaged("is truncated") : false;
         _file.ReadExactly(frame);
         ulong field = BinaryPrimitives.ReadUInt64LittleEndian(frame);
         if (field == 0)
@@ -88,7 +88,7 @@ internal sealed class SegmentReader : IDisposable
         ulong size = field & 0x00FF_FFFF_FFFF_FFFF;
         int padding = (field >> 63) == 0 ? 0 : (int)(field >> 56) & 7;
         if (size + (ulong)padding > (ulong)(left - FrameBytes))
-            return _isLast ? false : throw Damaged("is cut off");
+            return _isLast ? false : throw Damaged("is truncated");
         length = (int)Math.Min(size + (ulong)padding, (ulong)Array.MaxLength);
         if (_record.Length < length)
             _record = new byte[Math.Max(length, 2 * Math.Min(_record.Length, Array.MaxLength / 2))];

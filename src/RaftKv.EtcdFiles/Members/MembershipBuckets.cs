@@ -30,5 +30,6 @@ internal static class MembershipBuckets
     private static ulong Id(BoltFile database, string name) =>
         ulong.TryParse(name, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : throw Unreadable(database);
 
-    private static EtcdFileException Unreadable(BoltFile database) => EtcdFileException.Damaged(database.Path, 0, "a member in it cannot be read");
+    private static EtcdFileException Unreadable(BoltFile database) =>
+        EtcdFileException.Damaged(database.Path, 0, "one of its member records cannot be read");
 }

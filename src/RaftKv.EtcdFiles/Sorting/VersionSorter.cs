@@ -49,7 +49,7 @@ public sealed class VersionSorter : IEntryTarget, IDisposable
     void IEntryTarget.Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (!EtcdDatabase.TryReadPlace(key, out long revision, out long order, out bool isDeletion))
-            throw new ArgumentException("The key does not say where a version stands.", nameof(key));
+            throw new ArgumentException("The database key does not encode a valid revision.", nameof(key));
         if (_filling.TryAdd(revision, checked((int)order), isDeletion, value))
             return;
         EndPart();

@@ -60,7 +60,9 @@ internal sealed record JobState
             if (JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.Header) is { Version: > CurrentVersion and var version })
                 throw new InvalidDataException($"The key '{stored.KeyText}' has format version {version}. Upgrade RaftKv on this replica.");
             JobState? state = JsonSerializer.Deserialize(stored.Value.Span, JobJson.Default.JobState);
-            return state is null || state.Completed.Any(static range => range is null) ? throw new JsonException("A value is null.") : state;
+            return state is null || state.Completed.Any(static range => range is null)
+                ? throw new JsonException("The job state or one of its completed ranges is null.")
+                : state;
         }
         catch (JsonException invalid)
         {

@@ -27,5 +27,5 @@ internal class Claim(string name, Func<TimeSpan, CancellationToken, ValueTask<Ho
     public async ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
         TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).InPlace()
-            ?? throw new TimeoutException($"'{name}' was not free within {timeout}.");
+            ?? throw new TimeoutException($"'{name}' could not be acquired within {timeout}.");
 }

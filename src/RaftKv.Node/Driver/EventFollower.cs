@@ -38,8 +38,8 @@ internal sealed class EventFollower(DriverContext context, DriverParts parts, St
                 break;
             case CoreFaulted faulted:
                 stopping.Stop(new RaftKvException(
-                    "The Raft core stopped, because this member's state contradicts a message that it received. Unless this is a bug, a data "
-                    + $"directory was copied, rolled back, or given to a member of another cluster: {faulted.Reason}", WriteOutcome.NotApplied)
+                    "The Raft core stopped, because this member's state contradicts a message that it received. A data directory was probably "
+                    + $"copied, rolled back, or given to a member of another cluster: {faulted.Reason}", WriteOutcome.NotApplied)
                 {
                     Error = RaftKvError.Faulted,
                 });

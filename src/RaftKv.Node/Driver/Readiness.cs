@@ -36,7 +36,7 @@ internal sealed class Readiness(DriverContext context, DriverParts parts, StopCo
         if (parts.Repair is LogRepair)
             return "The member's damaged log is being repaired.";
         if (parts.Repair is not null || parts.Attestation.IsDistrusted)
-            return "The member's state is being rebuilt from another member's.";
+            return "The member's state is being rebuilt from another member.";
         if (context.State.Leader == NodeId.None || _catchUp.HasLostLeader)
             return Impasse ?? _leaderless;
         if (!_catchUp.IsCaughtUp || parts.Transfer.IsUnderWay)

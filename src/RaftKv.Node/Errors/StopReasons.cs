@@ -20,8 +20,8 @@ internal static class StopReasons
     /// that lacks that index proves the loss. A wiped disk would have a new incarnation instead.
     /// </summary>
     public static RaftKvException OlderCopy(NodeId node) => new(
-        $"The disk of member {node} holds less than the member acknowledged: it was replaced by an older copy, or it lost writes that it "
-        + "had flushed. Restart the member. It then does not vote until the group readmits it, as after a lost disk.",
+        $"The disk of member {node} holds less data than the member acknowledged: it was replaced by an older copy, "
+        + "or it lost writes that it had flushed. Restart the member. It then does not vote until the group readmits it, as after a lost disk.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Storage };
 
     /// <summary>This build can neither read nor write the group's log format.</summary>
@@ -29,7 +29,8 @@ internal static class StopReasons
     {
         string remedy = format.IsAtLeast(spoken.Min)
             ? $"Install a build that supports {format} and restart the member"
-            : $"First install an earlier build that supports {format} and a newer format on all members, and this build once that is active";
+            : $"First install an earlier build that supports {format} and a newer format on all members. "
+                + "Install this build once the newer format is active";
         return new RaftKvException(
             $"The group writes log format {format}, but this build of member {node} supports {spoken}. {remedy}. The data directory needs "
             + "no change.",
@@ -49,7 +50,7 @@ internal static class StopReasons
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
     public static RaftKvException Rebuilding() => new(
-        "The member's state is damaged or has diverged, and is being rebuilt from another member's. Send requests to another member meanwhile.",
+        "The member's state is damaged or has diverged, and is being rebuilt from another member. Send requests to another member meanwhile.",
         WriteOutcome.NotApplied) { Error = RaftKvError.Repairing };
 
     /// <summary>The error for a state that keeps diverging. The member stops, because endless rebuilds would hide the cause.</summary>

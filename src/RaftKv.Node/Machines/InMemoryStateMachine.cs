@@ -65,7 +65,8 @@ public abstract class InMemoryStateMachine : ISnapshotMachine
         lock (_lock)
         {
             return _isIncomplete
-                ? throw new InvalidOperationException($"{GetType().Name} is incomplete, because Apply or Load threw. RaftNode.Stopped has the error.")
+                ? throw new InvalidOperationException(
+                    $"The state of {GetType().Name} is incomplete, because Apply or Load threw. RaftNode.Stopped has the error.")
                 : query();
         }
     }

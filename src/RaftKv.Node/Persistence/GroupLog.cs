@@ -90,7 +90,7 @@ internal sealed class GroupLog
         foreach (LogIndex index in State.ConfigurationEntries)
         {
             if (index > last)
-                throw Damaged($"Entry {index} should carry a configuration, but the log ends at {last}.");
+                throw Damaged($"Entry {index} should contain a membership configuration, but the log ends at {last}.");
             configurations.Add(new ConfigurationEntry(index, ReadConfiguration(index)));
         }
         return configurations;
@@ -240,6 +240,6 @@ internal sealed class GroupLog
         Log.Read(Number, index.Value, index.Value, long.MaxValue, stored);
         return ConfigurationCodec.TryDecode(stored[0].Payload.Span, out Configuration configuration)
             ? configuration
-            : throw Damaged($"Entry {index} should carry a configuration, but does not.");
+            : throw Damaged($"Entry {index} should contain a membership configuration, but does not.");
     }
 }

@@ -64,7 +64,8 @@ public sealed class StateReplacement
     /// </summary>
     public void End()
     {
-        PendingInstall done = _group.State.Installing ?? throw new InvalidOperationException("Nothing is being installed.");
+        PendingInstall done = _group.State.Installing
+            ?? throw new InvalidOperationException("The snapshot installation cannot be completed, because none is in progress.");
         (LogPosition position, long index) = (done.Position, done.Position.Index.Value);
         (WriteAheadLog log, long number) = (_group.Log, _group.Number);
         bool holds = position == _group.State.Base

@@ -18,9 +18,9 @@ internal sealed class ConfiguredOptions
 
     public NodeId NodeId(IConfigurationSection? section, NodeId otherwise)
     {
-        if (Text(section, "a member's number") is not { } text)
+        if (Text(section, "a member ID") is not { } text)
             return otherwise;
-        return TryNumber(text, out NodeId id) ? id : Refuse(section!, text, "a member's number, such as 1", otherwise);
+        return TryNumber(text, out NodeId id) ? id : Refuse(section!, text, "a member ID, such as 1", otherwise);
     }
 
     /// <summary>Reads a local listen address, which must be an IP address and not a host name.</summary>
@@ -49,7 +49,7 @@ internal sealed class ConfiguredOptions
     /// <summary>Reads the members from a section that maps IDs to addresses, or from a single string.</summary>
     public IReadOnlyDictionary<NodeId, EndPoint> Members(IConfigurationSection? section, IReadOnlyDictionary<NodeId, EndPoint> otherwise)
     {
-        const string Wanted = "each member's number and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the numbers as keys";
+        const string Wanted = "each member's ID and address, such as 1=127.0.0.1:7001,2=127.0.0.1:7002, or a section with the IDs as keys";
         if (section is null)
             return otherwise;
         if (!string.IsNullOrEmpty(section.Value))
@@ -58,7 +58,7 @@ internal sealed class ConfiguredOptions
         foreach (IConfigurationSection member in section.GetChildren())
         {
             if (!TryNumber(member.Key, out NodeId id))
-                Refuse(member, member.Key, "a member's number as its key", id);
+                Refuse(member, member.Key, "a member ID as its key", id);
             else if (Address(member, null) is { } address)
                 members[id] = address;
             else

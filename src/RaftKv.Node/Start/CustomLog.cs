@@ -98,7 +98,7 @@ internal sealed class CustomLog : IDisposable
     {
         try
         {
-            return open(folder) ?? throw new InvalidOperationException("It returned null.");
+            return open(folder) ?? throw new InvalidOperationException("The delegate returned null.");
         }
         catch (Exception e)
         {
@@ -146,7 +146,8 @@ internal sealed class CustomLog : IDisposable
         if (inner.Recovery.DoubtfulGroups.Count > 0 || inner.Recovery.MayLackGroups)
         {
             throw new StorageIoException(
-                $"The log in {_root.Path} is damaged, so it is not moved. Run the member without OpenLog until it has released the damaged part.");
+                $"The log in {_root.Path} is damaged, so it is not moved. "
+                + "Run the member without OpenLog until log compaction has removed the damaged part.");
         }
         inner.CopyTo(_store!);
         return true;

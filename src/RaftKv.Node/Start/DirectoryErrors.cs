@@ -7,8 +7,8 @@ namespace RaftKv.Node.Start;
 internal static class DirectoryErrors
 {
     public static RaftKvException LogMissing(IStorageDirectory root, LogLocation place, string finding) => Wrong(
-        $"The log of the member in {root.Path} is missing: {finding}. It was last in {place.Path}. Mount that disk, or specify the log's new "
-        + "path. If the log is lost permanently, empty the data directory too, and the other members refill it. A sole member needs a backup.");
+        $"The log of the member in {root.Path} is missing: {finding}. It was last in {place.Path}. Mount that disk, or specify the log's new path. "
+        + "If the log is lost permanently, empty the data directory too, and the other members will resend the data. A sole member needs a backup.");
 
     public static RaftKvException Wrong(string message) => new(message, WriteOutcome.NotApplied) { Error = RaftKvError.WrongDirectory };
 

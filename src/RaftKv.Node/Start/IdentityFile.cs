@@ -120,7 +120,7 @@ internal static class IdentityFile
         }
         int nameEnd = FixedBytes + BinaryPrimitives.ReadUInt16LittleEndian(content[6..]);
         if (version == Version ? nameEnd != content.Length : nameEnd + PlaceBytes > content.Length)
-            throw new StorageCorruptException(path, 6, "the length of the cluster's name does not fit the file");
+            throw new StorageCorruptException(path, 6, "the length of the cluster name does not match the size of the file");
         return new NodeIdentity(
             Encoding.ASCII.GetString(content[FixedBytes..nameEnd]),
             new NodeId(BinaryPrimitives.ReadInt64LittleEndian(content[8..])),

@@ -86,8 +86,8 @@ internal sealed class LogDirectory : IDisposable
         // Refuse a copied or moved data directory, because operations on a copy must not touch the original's log.
         if (files is not null && LogOwner.Read(files) is { } owner && owner.Incarnation == identity.Incarnation && owner.DataDirectory != root.Path)
         {
-            throw DirectoryErrors.Wrong($"The log in {place.Path} was last used with {owner.DataDirectory}, of which {root.Path} is a copy or the "
-                + "new location. Specify the log directory that belongs to it.");
+            throw DirectoryErrors.Wrong($"The log in {place.Path} was last used with {owner.DataDirectory}, "
+                + $"which was then copied or moved to {root.Path}. Specify the log directory that belongs to {root.Path}.");
         }
         return place.Path;
     }
@@ -170,8 +170,8 @@ internal sealed class LogDirectory : IDisposable
             if (owner.DataDirectory == _root.Path && identity is { Log: null })
             {
                 throw DirectoryErrors.Wrong(
-                    $"The log directory {Files.Path} belongs to the data that was in {_root.Path} before it was replaced, as by a restore. Put "
-                        + $"that data back; or, to continue with the current data, empty {Files.Path}.");
+                    $"The log directory {Files.Path} belongs to the data that was in {_root.Path} before it was replaced, for example by a restore. "
+                    + $"Put that data back; or, to continue with the current data, empty {Files.Path}.");
             }
             string remedy = identity switch
             {
@@ -192,8 +192,8 @@ internal sealed class LogDirectory : IDisposable
         }
         if (identity?.Log is null && !_isInner && (owner is null ? holdsLog : owner.IsFinal))
         {
-            throw DirectoryErrors.Wrong($"The log directory {Files.Path} holds a log that {_root.Path} does not own. Specify an empty one: a log "
-                + $"that is in {Path.Combine(_root.Path, InnerName)} is then moved there.");
+            throw DirectoryErrors.Wrong($"The log directory {Files.Path} holds a log that {_root.Path} does not own. Specify an empty log directory. "
+                + $"Any log in {Path.Combine(_root.Path, InnerName)} is then moved there.");
         }
     }
 

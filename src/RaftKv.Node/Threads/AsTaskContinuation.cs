@@ -22,7 +22,8 @@ internal static class AsTaskContinuation
             return probe._heard;
         }
 
-        public void GetResult(short token) => throw new InvalidOperationException("This is never over.");
+        public void GetResult(short token) =>
+            throw new InvalidOperationException("GetResult was called on a placeholder ValueTask that never completes.");
 
         public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
 
@@ -41,7 +42,8 @@ internal static class AsTaskContinuation
 
         public static Action<object?>? Action { get; } = Ask();
 
-        public T GetResult(short token) => throw new InvalidOperationException("This is never over.");
+        public T GetResult(short token) =>
+            throw new InvalidOperationException("GetResult was called on a placeholder ValueTask that never completes.");
 
         public ValueTaskSourceStatus GetStatus(short token) => ValueTaskSourceStatus.Pending;
 

@@ -253,18 +253,18 @@ public sealed class Configuration : IEquatable<Configuration>
             for (int i = 1; i < set.Length; i++)
             {
                 if (set[i] == set[i - 1])
-                    return $"Member {set[i]} is named twice in one set.";
+                    return $"Member {set[i]} is listed twice in the same member set.";
             }
         }
         for (int i = 0; i < _incarnations.Length; i++)
         {
             if (!IsMember(_incarnations[i].Node) || (i > 0 && _incarnations[i].Node == _incarnations[i - 1].Node))
-                return $"The incarnation of {_incarnations[i].Node} belongs to no member or is given twice.";
+                return $"An incarnation is specified for node {_incarnations[i].Node} more than once, or that node is not a member.";
         }
         for (int i = 0; i < _addresses.Length; i++)
         {
             if (!IsMember(_addresses[i].Node) || (i > 0 && _addresses[i].Node == _addresses[i - 1].Node))
-                return $"The address of {_addresses[i].Node} belongs to no member or is given twice.";
+                return $"An address is specified for node {_addresses[i].Node} more than once, or that node is not a member.";
             if (!MemberAddress.IsValid(_addresses[i].Address))
                 return $"The address of {_addresses[i].Node} is not valid.";
         }
@@ -276,11 +276,11 @@ public sealed class Configuration : IEquatable<Configuration>
         if (!Format.IsValid)
             return $"{Format} is not a valid format.";
         if (_voters.Length == 0 && (IsJoint || _learners.Length > 0 || AutoLeave))
-            return "A group without voters cannot decide anything.";
+            return "A group must have at least one voter.";
         foreach (NodeId learner in _learners)
         {
             if (IsVoter(learner))
-                return $"Member {learner} is voter and learner at once.";
+                return $"Member {learner} cannot be both a voter and a learner.";
         }
         foreach (NodeId next in _learnersNext)
         {
@@ -290,7 +290,7 @@ public sealed class Configuration : IEquatable<Configuration>
         foreach (NodeId joining in _joining)
         {
             if (!Contains(_learners, joining))
-                return $"Member {joining} can join only from among the learners.";
+                return $"Member {joining} is marked as joining, but is not a learner.";
         }
         foreach (NodeId witness in _witnesses)
         {
@@ -298,8 +298,8 @@ public sealed class Configuration : IEquatable<Configuration>
                 return $"Member {witness} can be a witness only if it is a voter or about to become one.";
         }
         if (_voters.Length > 0 && _voters.All(voter => Contains(_witnesses, voter)))
-            return "A group of witnesses alone keeps no data.";
-        return AutoLeave && !IsJoint ? "Only a joint configuration can be left automatically." : null;
+            return "A group must have at least one voter that is not a witness, because witnesses store no data.";
+        return AutoLeave && !IsJoint ? "Auto-leave is set, but the configuration is not a joint configuration." : null;
     }
 
     private static NodeId[] Sorted(ReadOnlySpan<NodeId> nodes)

@@ -45,7 +45,7 @@ internal static class ConfigurationText
             else if (TryTake(ref rest, "autoleave"))
                 autoLeave = true;
             else
-                throw new FormatException($"Not a configuration, from here on: '{rest}'.");
+                throw new FormatException($"The configuration text is invalid at '{rest}'.");
             rest = rest.TrimStart();
         }
         try
@@ -77,7 +77,7 @@ internal static class ConfigurationText
     {
         int end = rest.IndexOf(')');
         if (end < 0 || rest[0] != '(')
-            throw new FormatException($"A set stands in parentheses: '{rest}'.");
+            throw new FormatException($"Expected a member set in parentheses at '{rest}'.");
         List<T> items = [];
         ReadOnlySpan<char> inner = rest[1..end];
         foreach (Range range in inner.Split(' '))
@@ -103,21 +103,21 @@ internal static class ConfigurationText
         ReadOnlySpan<char> word = TakeWord(ref rest);
         int dot = word.IndexOf('.');
         if (dot < 0)
-            throw new FormatException($"A format is two numbers with a dot between them: '{word}'.");
+            throw new FormatException($"The log format '{word}' is invalid. Expected two numbers separated by a dot.");
         return new LogFormat(ParseFormatNumber(word[..dot]), ParseFormatNumber(word[(dot + 1)..]));
     }
 
     private static int ParseFormatNumber(ReadOnlySpan<char> word)
     {
         long number = ParseNumber(word);
-        return number is >= 1 and <= LogFormat.NumberMax ? (int)number : throw new FormatException($"'{word}' is no number of a format.");
+        return number is >= 1 and <= LogFormat.NumberMax ? (int)number : throw new FormatException($"'{word}' is not a valid format number.");
     }
 
     private static MemberIncarnation ParseIncarnation(ReadOnlySpan<char> word)
     {
         int colon = word.IndexOf(':');
         if (colon < 0)
-            throw new FormatException($"An incarnation is a member, a colon and a number: '{word}'.");
+            throw new FormatException($"The incarnation '{word}' is invalid. Expected member:number.");
         long incarnation = ParseNumber(word[(colon + 1)..], NumberStyles.AllowLeadingSign);
         return new MemberIncarnation(new NodeId(ParseNumber(word[..colon])), incarnation);
     }
@@ -126,7 +126,7 @@ internal static class ConfigurationText
     {
         int colon = word.IndexOf(':');
         if (colon < 0)
-            throw new FormatException($"An address is a member, a colon and a text: '{word}'.");
+            throw new FormatException($"The address '{word}' is invalid. Expected member:address.");
         return new MemberAddress(new NodeId(ParseNumber(word[..colon])), word[(colon + 1)..].ToString());
     }
 

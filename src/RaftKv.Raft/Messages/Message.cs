@@ -42,7 +42,7 @@ public abstract class Message
     internal void ThrowIfHandedBack()
     {
         if (_isHandedBack)
-            throw new InvalidOperationException($"This {Kind} was used after its {nameof(Ready)} had been handed back.");
+            throw new InvalidOperationException($"This {Kind} was used after its {nameof(Ready)} was returned to the Raft core.");
     }
 
     /// <summary>Prepares a pooled message for a new recipient and term.</summary>

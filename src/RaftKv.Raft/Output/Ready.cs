@@ -63,7 +63,9 @@ public sealed class Ready
 
     internal ReadyExtras Answers => _answers ??= new ReadyExtras();
 
-    private Ready Held => _isHandedBack ? throw new InvalidOperationException($"This {nameof(Ready)} was handed back.") : this;
+    private Ready Held => _isHandedBack
+        ? throw new InvalidOperationException($"This {nameof(Ready)} was already returned to the Raft core, and can no longer be used.")
+        : this;
 
     internal bool BelongsTo(Outbox outbox) => _owner == outbox;
 

@@ -36,7 +36,7 @@ public interface IStorageDirectory : IDisposable
     void RenameNew(string from, string to)
     {
         if (Exists(to))
-            throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: there is a file of that name.");
+            throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: the target file already exists.");
         Rename(from, to);
     }
 

@@ -112,7 +112,7 @@ public sealed class OsDirectory : IStorageDirectory
     {
         // Check here first, because .NET overwrites the target if its own existence check fails.
         if (Exists(to))
-            throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: there is a file of that name.");
+            throw new StorageIoException($"Renaming {from} to {to} in {Path} failed: the target file already exists.");
         Rename(from, to, replaces: false);
     }
 
@@ -235,7 +235,7 @@ public sealed class OsDirectory : IStorageDirectory
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (name is "." or ".." || name != System.IO.Path.GetFileName(name))
-            throw new ArgumentException($"'{name}' is a path; a directory takes plain names.", nameof(name));
+            throw new ArgumentException($"'{name}' is a path, but must be a file name without a directory.", nameof(name));
         return System.IO.Path.Combine(Path, name);
     }
 

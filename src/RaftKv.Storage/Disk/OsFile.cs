@@ -52,7 +52,7 @@ internal sealed class OsFile : IStorageFile
             }
 
             if (read == 0)
-                throw new StorageCorruptException(Name, offset, $"the file ends {destination.Length} bytes before the read does");
+                throw new StorageCorruptException(Name, offset, $"the read extends {destination.Length} bytes past the end of the file");
             offset += read;
             destination = destination[read..];
         }
@@ -159,12 +159,15 @@ internal sealed class OsFile : IStorageFile
     private void ThrowIfTooLong(long length)
     {
         if (length > _lengthMax && length > _length)
-            throw new StorageFullException($"{_path} may not grow to {length} bytes: the process may write files of {_lengthMax} bytes (ulimit -f).");
+        {
+            throw new StorageFullException(
+                $"{_path} cannot grow to {length} bytes: the file size limit of the process is {_lengthMax} bytes (ulimit -f).");
+        }
     }
 
     private void ThrowIfFailed()
     {
         if (_failed)
-            throw new StorageFailedException($"An earlier flush of {_path} failed, so nothing is read from or written to it any more.");
+            throw new StorageFailedException($"An earlier flush of {_path} failed, so the file can no longer be read or written.");
     }
 }

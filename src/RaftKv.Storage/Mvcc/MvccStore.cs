@@ -278,9 +278,9 @@ public sealed class MvccStore : IDisposable
     internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (key.Length == 0 || key.Length > KeyBytesMax)
-            throw new ArgumentException($"A key has 1 to {KeyBytesMax} bytes, this one has {key.Length}.", nameof(key));
+            throw new ArgumentException($"The key has {key.Length} bytes, but must have 1 to {KeyBytesMax} bytes.", nameof(key));
         if (value.Length > ValueBytesMax)
-            throw new ArgumentException($"A value has at most {ValueBytesMax} bytes, this one has {value.Length}.", nameof(value));
+            throw new ArgumentException($"The value has {value.Length} bytes, but the limit is {ValueBytesMax} bytes.", nameof(value));
     }
 
     [MemberNotNull(nameof(_store), nameof(_housekeeper), nameof(Waiting), nameof(Writer), nameof(Eraser), nameof(Blobs), nameof(Resting))]

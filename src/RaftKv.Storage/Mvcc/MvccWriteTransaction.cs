@@ -102,7 +102,10 @@ public sealed class MvccWriteTransaction : IDisposable
         ThrowIfEnded();
         MvccStore.CheckLimits(version.Key, version.Value);
         if (version.Revision < Revision || (version.Revision == Revision && version.Order <= _loadedOrder))
-            throw new ArgumentException($"Revision {version.Revision} comes after {Revision}.", nameof(version));
+        {
+            throw new ArgumentException("Versions must be loaded in ascending order, "
+                + $"but a version of revision {version.Revision} follows one of revision {Revision}.", nameof(version));
+        }
         if (version.IsDeletion)
         {
             VersionReader versions = Versions;
@@ -224,7 +227,7 @@ public sealed class MvccWriteTransaction : IDisposable
     {
         ThrowIfEnded();
         if (name.Length is 0 or > MvccStore.BlobNameBytesMax)
-            throw new ArgumentException($"A blob's name has 1 to {MvccStore.BlobNameBytesMax} bytes.", nameof(name));
+            throw new ArgumentException($"A blob's name must have 1 to {MvccStore.BlobNameBytesMax} bytes.", nameof(name));
         _owner.Blobs.PutBlob(_transaction, name, value);
     }
 

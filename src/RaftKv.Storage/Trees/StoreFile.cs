@@ -49,7 +49,7 @@ internal static class StoreFile
             if (meta is not null && meta.Sequence % 2 == slot && isNewer)
                 newest = meta;
         }
-        return newest ?? throw new StorageCorruptException(file.Name, 0, "neither of the two metas is valid");
+        return newest ?? throw new StorageCorruptException(file.Name, 0, "both meta pages are invalid");
     }
 
     private static MetaPage Empty(int pageSizeBytes) => new()

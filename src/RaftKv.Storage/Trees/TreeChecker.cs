@@ -34,7 +34,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
         for (int tree = 0; tree < MetaPage.TreeCount; tree++)
             Check(tree, trees[tree]);
         if (!_ledger.IsBalanced && Defects.Count == 0)
-            Report($"the {_ledger.StoredBytes} bytes of fragments are not the {_ledger.ReferencedBytes} bytes that values refer to");
+            Report($"the fragments hold {_ledger.StoredBytes} bytes, but values refer to {_ledger.ReferencedBytes} bytes");
     }
 
     private void Check(int tree, TreeRoot root)
@@ -82,7 +82,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             var page = new NodePage(at);
             if (level >= 0 && page.Level != level)
             {
-                Report($"page {pointer.Page} stands at level {page.Level} where {level} belongs");
+                Report($"page {pointer.Page} has tree level {page.Level}, but level {level} was expected");
                 return 0;
             }
             CheckOrder(page, pointer.Page, low, high);
@@ -161,9 +161,9 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             long runs = _runs;
             long below = CheckPage(tree, page.Child(i), page.Level - 1, from, to);
             if (below != page.ChildCount(i) && Defects.Count == 0)
-                Report($"page {page.Number} counts {page.ChildCount(i)} entries below slot {i} where there are {below}");
+                Report($"page {page.Number} counts {page.ChildCount(i)} entries below slot {i} but there are {below}");
             if (page.IsRunFree(i) && _runs > runs)
-                Report($"page {page.Number} says that nothing below slot {i} lies in a run");
+                Report($"page {page.Number} marks the subtree at slot {i} as having no overflow pages, but it has some");
             count += below;
         }
         return count;
@@ -216,7 +216,7 @@ internal sealed unsafe class TreeChecker(TreeStore store, PageReader reader, uin
             return;
         }
         if (PageChecksum.Sealed(running) != run.Checksum)
-            Report(store.File.Corrupt(run.Page, $"{what} of page {owner} does not have its checksum").Message);
+            Report(store.File.Corrupt(run.Page, $"{what} of page {owner} fails its checksum").Message);
     }
 
     // Loads a page from the file, or from memory if it has not been written yet.

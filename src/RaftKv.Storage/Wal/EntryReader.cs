@@ -21,7 +21,7 @@ internal sealed class EntryReader(long group, IBlockCodec codec, long maxBytes, 
         while (!locations.IsEmpty)
         {
             if (locations[0].Length == EntryLocation.Hole)
-                throw Damaged(locations[0], $"entry {first} of group {group} was lost in the damage before this place");
+                throw Damaged(locations[0], $"entry {first} of group {group} was lost in a damaged region before this offset");
             int together = CountTogether(locations);
             if (!TryReadTogether(first, locations[..together], out bool goesOn))
             {

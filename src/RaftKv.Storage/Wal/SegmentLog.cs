@@ -248,6 +248,6 @@ internal sealed class SegmentLog : ILogBackend
         if (_state.Groups.TryGetValue(group, out GroupLog? log) && first >= log.First && last <= log.Last && first <= last)
             return log;
         throw new ArgumentOutOfRangeException(
-            nameof(first), $"Group {group} has entries {log?.First ?? 1} to {log?.Last ?? 0}; {first} to {last} were asked for.");
+            nameof(first), $"Group {group} has entries {log?.First ?? 1} to {log?.Last ?? 0}, but entries {first} to {last} were requested.");
     }
 }

@@ -50,7 +50,7 @@ internal static class BackupActions
                 await tally().SnapshotAsync().InPlace();
                 break;
             default:
-                throw new FormatException($"'{word}' is no action of a backup scenario.");
+                throw new FormatException($"'{word}' is not a valid backup scenario action.");
         }
     }
 }

@@ -95,7 +95,10 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         lost.Target.Fault = null;
         BackupName found = Check.Find(new RestoreOptions { Target = lost.Target }).File;
         if (found != point.File)
-            throw new SimulationException($"Restore: {found} is chosen instead of {point.File}, although its history is unfinished.");
+        {
+            throw new SimulationException(
+                $"Restore: {found} was chosen instead of {point.File}, although it belongs to an incomplete backup history.");
+        }
     }
 
     // The target refuses to delete one file. All older files must still be deleted, and only the deletion may be reported as failing.
@@ -108,7 +111,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
         for (int saves = 0; Live.Store.BackupStatus!.PruningFailure is null || others.Any(lost.Target.Files.ContainsValue); saves++)
         {
             if (saves == PruningSavesMax)
-                throw new SimulationException($"Restore: the refusal to delete {newest} is not reported, or keeps other files from being deleted.");
+                throw new SimulationException($"Restore: the failure to delete {newest} is not reported, or keeps other files from being deleted.");
             Put();
             Live.Save();
         }
@@ -210,7 +213,7 @@ internal sealed class RecoveryStory(BackupSite lost, SplittableRandom random, bo
             if (target.Written.Skip(written).Any(static file => file.Name is { IsFull: true }))
                 return;
             if (round == RepairSavesMax)
-                throw new SimulationException($"Restore: the damage to {name} goes unnoticed.");
+                throw new SimulationException($"Restore: the damage to {name} was not detected.");
             Put();
             Live.Save();
         }

@@ -29,7 +29,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         if (Target.IsDistorted || Own is not { } own)
             return;
         SavedFile? garbled = Target.Written.Find(file => file.IsGarbled && IsRecorded(file));
-        Require(garbled is null, $"{garbled?.Name} was reported as saved, but the target has garbled it.");
+        Require(garbled is null, $"{garbled?.Name} was reported as saved, but the target has corrupted it.");
         CheckNewest(mayBeAmbiguous: true);
         BackupRange[] ranges = [.. Examine().Ranges.Where(range => range.History == own.History)];
         SavedFile[] files = [.. Changes.Where(file => file.Name!.History == Newest!.Name!.History).OrderBy(static file => file.Index)];
@@ -66,7 +66,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         {
             bool listsBoth = refusal.Message.Contains("several clusters", StringComparison.Ordinal)
                 && refusal.Message.Contains(Own!.History!, StringComparison.Ordinal);
-            Require((mayBeAmbiguous && listsBoth) || IsOfFile(refusal), $"The newest state is refused: {refusal.Message}");
+            Require((mayBeAmbiguous && listsBoth) || IsOfFile(refusal), $"Restoring the newest state failed: {refusal.Message}");
         }
     }
 
@@ -104,9 +104,10 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
             Require(wanted == got || (mayLack && got.Value is null), $"{where} has {key} = {got}, but the cluster had {wanted}.");
         }
         foreach ((long lease, long left) in found.Remaining.Where(one => had[^1].Leases == found.Leases || had[^1].HasKeysOf(one.Key)))
-            Require(left >= had[^1].Remaining[lease], $"{where} leaves lease {lease} {left} ms, but it had {had[^1].Remaining[lease]} ms.");
+            Require(left >= had[^1].Remaining[lease],
+                $"{where} restores lease {lease} with {left} ms remaining, but the lease had {had[^1].Remaining[lease]} ms.");
         foreach (long lease in had[^1].Remaining.Keys.Where(lease => had[^1].HasKeysOf(lease) && found.HasKeysOf(lease)))
-            Require(found.TimesToLive[lease] == had[^1].TimesToLive[lease], $"{where} gives lease {lease} another time to live.");
+            Require(found.TimesToLive[lease] == had[^1].TimesToLive[lease], $"{where} restores lease {lease} with a different time to live.");
         if (isWhole || IsExact(file))
         {
             Require(
@@ -161,7 +162,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         try
         {
             point = Find(options);
-            Require(point.Revision == options.Revision, $"Revision {options.Revision} was asked for, and {point.Revision} is restored.");
+            Require(point.Revision == options.Revision, $"Revision {options.Revision} was requested, but revision {point.Revision} was restored.");
             SavedFile? last = files.LastOrDefault(file => file.Name!.Revision == options.Revision && IsRecorded(file) && !file.IsOutdated);
             Require(Target.IsDamaged || !(FileOf(point).Index < last?.Index), $"{point.File} is restored, although {last?.Name} was saved later.");
             Compare(point);
@@ -170,7 +171,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
         {
             bool isUnknown = point is not null && !IsExact(FileOf(point)) && refusal.Message.Contains("records", StringComparison.Ordinal);
             bool isUnusable = (point is not null || Target.IsDamaged) && IsOfFile(refusal);
-            Require(isUnknown || isUnusable, $"Revision {options.Revision} is offered but refused: {refusal.Message}");
+            Require(isUnknown || isUnusable, $"Revision {options.Revision} is listed as restorable, but restoring it failed: {refusal.Message}");
         }
     }
 
@@ -186,7 +187,8 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
             SavedFile file = FileOf(Find(options));
             Require(
                 file.Time <= options.Time && !(file.Ledger == site.Ledger && file.Index < last?.Index),
-                $"{BackupName.Describe(options.Time!.Value)} gives {file.Name}, although {last?.Name} was the last one saved by then.");
+                $"Restoring to {BackupName.Describe(options.Time!.Value)} selected {file.Name}, "
+                + $"although {last?.Name} was the last file saved by then.");
         }
         catch (RaftKvException refusal)
         {
@@ -194,7 +196,7 @@ internal sealed class RestoreCheck(BackupSite site, SplittableRandom random)
                 && (options.Time < site.Now || files.Any(file => !file.IsClockRight && file.Name!.Time < site.Now));
             Require(
                 last is null or { IsOutdated: true } || isOfClock || IsOfFile(refusal),
-                $"{BackupName.Describe(options.Time!.Value)} is refused: {refusal.Message}");
+                $"Restoring to {BackupName.Describe(options.Time!.Value)} failed: {refusal.Message}");
         }
     }
 }

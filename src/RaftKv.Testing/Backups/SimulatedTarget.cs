@@ -52,7 +52,7 @@ internal sealed class SimulatedTarget(SplittableRandom random) : IBackupTarget
 
     public override string ToString() => "the target";
 
-    private static World.SimulationException Changed() => new("A restore changes its target.");
+    private static World.SimulationException Changed() => new("A restore tried to modify the backup target, which it must only read.");
 
     private void Throttle()
     {

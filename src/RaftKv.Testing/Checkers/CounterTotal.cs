@@ -27,7 +27,8 @@ public sealed class CounterTotal(string prefix) : IHistoryChecker
                 string text = state.Pairs.FirstOrDefault(pair => pair.Key == counter.Key).Value ?? "0";
                 long total = long.Parse(text, CultureInfo.InvariantCulture);
                 if (total < sure || total > sure + unsure)
-                    breaches.Add($"{state.Actor} has {total} in {counter.Key}, but {sure} raises were acknowledged and {unsure} unsure.");
+                    breaches.Add(
+                        $"{state.Actor} has {total} in {counter.Key}, but {sure} increments were acknowledged and {unsure} have an unknown outcome.");
             }
         }
         return breaches;

@@ -37,11 +37,11 @@ public sealed class ExactlyOnce : IHistoryChecker
                 if (asked == 1 && happened > 1)
                     breaches.Add($"{call}: {put.Value} was put {happened} times.");
                 else if (asked == 1 && happened == 1 && call.Fate == CallFate.Failed)
-                    breaches.Add($"{call}: yet {put.Value} was put.");
+                    breaches.Add($"{call}: the call failed, but {put.Value} was written.");
             }
         }
         breaches.AddRange(puts.Where(put => put.Value.Asked == 0)
-            .Select(put => $"{put.Key.Value} was put to {put.Key.Key}, but nobody asked for it."));
+            .Select(put => $"{put.Key.Value} was put to {put.Key.Key}, but no client requested that write."));
         return breaches;
     }
 

@@ -76,7 +76,7 @@ public sealed class LockSafety(string locks, string fenced) : IHistoryChecker
             if (ending.Contains(taken.Text!))
                 continue;
             if (holders.TryGetValue(taken.Key, out string? holder))
-                yield return $"{call}: yet {holder} held it, and nobody had asked to end that.";
+                yield return $"{call}: the lock was acquired while {holder} held it, and no release had been requested.";
             holders[taken.Key] = taken.Text!;
         }
     }

@@ -32,7 +32,7 @@ public sealed class RevisionOrder : IHistoryChecker
                 state = Changed(state, log[revision + 1]!.Value.Changes);
             model.Apply(state, call.Call, out StoreAnswer correct);
             if (!correct.Agrees(call.Answer!))
-                breaches.Add($"{call}: at revision {revision} the answer is {string.Join(' ', correct.Results)}.");
+                breaches.Add($"{call}: at revision {revision} the correct response is {string.Join(' ', correct.Results)}.");
         }
         return breaches;
     }
@@ -75,7 +75,7 @@ public sealed class RevisionOrder : IHistoryChecker
             }
             long least = IsWrite(call) ? newest + 1 : newest;
             if (call.Answer!.Revision < least)
-                yield return $"{call} began after revision {newest} had been answered to {by}.";
+                yield return $"{call} began after revision {newest} had been returned to {by}.";
         }
         foreach (IGrouping<long, HistoryCall> revision in ends.Where(IsWrite).GroupBy(call => call.Answer!.Revision))
         {

@@ -26,8 +26,8 @@ public sealed class WatchOrder : IHistoryChecker
                     next[started.Actor] = started.FromRevision;
                     break;
                 case WatchRefused refused when refused.CompactedRevision <= next.GetValueOrDefault(refused.Actor):
-                    breaches.Add($"{refused.Actor} was told that {next[refused.Actor]} is compacted, but that was only done up to "
-                        + $"{refused.CompactedRevision}.");
+                    breaches.Add($"{refused.Actor} was told that {next[refused.Actor]} is compacted, "
+                        + $"but the store was only compacted up to {refused.CompactedRevision}.");
                     break;
                 case WatchDelivered delivered:
                     Take(delivered, next, log, breaches);

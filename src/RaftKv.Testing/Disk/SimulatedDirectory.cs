@@ -132,7 +132,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         if (name.Contains('/', StringComparison.Ordinal) || name is "." or "..")
-            throw new ArgumentException($"'{name}' is a path; a directory takes plain names.", nameof(name));
+            throw new ArgumentException($"'{name}' is a path, but must be a file name without a directory.", nameof(name));
         ThrowIfUnusable();
     }
 
@@ -146,7 +146,7 @@ internal sealed class SimulatedDirectory(SimulatedDisk disk, SimulatedNames name
     {
         disk.ThrowIfDead(_boot);
         if (_failed)
-            throw new StorageFailedException($"A flush of the directory {Path} failed; it accepts nothing further.");
+            throw new StorageFailedException($"A flush of the directory {Path} failed, so the directory can no longer be used.");
     }
 
     private sealed class HeldLock(SimulatedDisk disk, SimulatedNames names, int boot) : IDisposable

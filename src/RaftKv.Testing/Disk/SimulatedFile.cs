@@ -62,7 +62,7 @@ internal sealed class SimulatedFile : IStorageFile
             if (fault == DiskFault.Crash)
                 throw _disk.PowerOff();
             if (fault == DiskFault.FailAfter)
-                throw new StorageIoException($"{_path}: the simulated device failed behind a write at offset {offset}.");
+                throw new StorageIoException($"{_path}: the simulated device failed after a write at offset {offset}.");
         }
     }
 
@@ -114,6 +114,6 @@ internal sealed class SimulatedFile : IStorageFile
         ObjectDisposedException.ThrowIf(_disposed, this);
         _disk.ThrowIfDead(_boot);
         if (_failed)
-            throw new StorageFailedException($"A flush of {_path} failed, so nothing is read from or written to it any more.");
+            throw new StorageFailedException($"A flush of {_path} failed, so the file can no longer be read or written.");
     }
 }

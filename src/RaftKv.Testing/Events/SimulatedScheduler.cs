@@ -29,7 +29,7 @@ internal abstract class SimulatedScheduler(SplittableRandom random) : Scheduler
     }
 
     public override Executor CreateExecutor(ExecutorKind kind, string owner, Action<Exception> failed) =>
-        throw new NotSupportedException("Only a member's process has executors.");
+        throw new NotSupportedException("This scheduler cannot create executors. Use the scheduler of a simulated member's process.");
 
     public override async Task RunAsync(Func<Task> job)
     {

@@ -32,7 +32,7 @@ public sealed class History
             case CallStarted started:
                 HistoryCall call = new(started.Actor, started.Call, _events.Count);
                 if (!_open.TryAdd(started.Actor, call))
-                    throw new FormatException($"{started.Actor} calls while a call of it is open.");
+                    throw new FormatException($"Client {started.Actor} started a call while its previous call was still in flight.");
                 _calls.Add(call);
                 break;
             case CallAnswered answered:
@@ -57,5 +57,7 @@ public sealed class History
     }
 
     private HistoryCall End(string client) =>
-        _open.Remove(client, out HistoryCall? call) ? call : throw new FormatException($"{client} is answered without having called.");
+        _open.Remove(client, out HistoryCall? call)
+            ? call
+            : throw new FormatException($"Client {client} received a response, but has no call in flight.");
 }

@@ -17,7 +17,7 @@ public sealed record HistoryChange(long Revision, string Key, string? Value)
     {
         [var revision, "put", var key, var value] => new HistoryChange(Number(revision), Token.Key(key), Token.Key(value)),
         [var revision, "del", var key] => new HistoryChange(Number(revision), Token.Key(key), null),
-        _ => throw new FormatException($"'{word}' is no change: revision:put:key:value or revision:del:key."),
+        _ => throw new FormatException($"'{word}' is not a valid change. Expected revision:put:key:value or revision:del:key."),
     };
 
     private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);

@@ -33,7 +33,7 @@ public static class HistoryFile
         string[] lines = text.Split('\n');
         int first = Array.FindIndex(lines, line => !IsRemark(line));
         if (first < 0 || lines[first].Trim() != Header)
-            throw new FormatException($"A history begins with the line '{Header}'.");
+            throw new FormatException($"A history file must begin with the line '{Header}'.");
         for (int i = first + 1; i < lines.Length; i++)
         {
             if (IsRemark(lines[i]))
@@ -56,7 +56,7 @@ public static class HistoryFile
     {
         string[] parts = line.Split(' ', 4, StringSplitOptions.RemoveEmptyEntries);
         if (parts.Length < 3 || !long.TryParse(parts[0], CultureInfo.InvariantCulture, out long at))
-            throw new FormatException($"'{line}' is no event: time, actor, what happened.");
+            throw new FormatException($"'{line}' is not a valid event. Expected a time, an actor and a description.");
         string rest = parts.Length == 4 ? parts[3] : "";
         string[] words = rest.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         return (parts[2], words) switch
@@ -72,7 +72,7 @@ public static class HistoryFile
             ("compacted", [var revision]) => new WatchRefused(at, parts[1], Number(revision)),
             ("state", [var revision, var hash, var pairs]) =>
                 new MemberState(at, parts[1], Number(revision), Hash(hash), StoreAnswer.Pairs(pairs)),
-            _ => throw new FormatException($"'{parts[2]}' with {words.Length} words is nothing that a history tells."),
+            _ => throw new FormatException($"'{parts[2]}' with {words.Length} words is not a valid history event."),
         };
     }
 

@@ -63,7 +63,7 @@ public sealed class StoreAnswer(long revision, bool succeeded, IReadOnlyList<str
         ArgumentNullException.ThrowIfNull(text);
         string[] words = text.Split(' ', StringSplitOptions.RemoveEmptyEntries);
         if (words is not [var revision, "+" or "-", ..])
-            throw new FormatException($"'{text}' is no answer: a revision, + or -, and a word for each step.");
+            throw new FormatException($"'{text}' is not a valid response. Expected a revision, + or -, and a word for each step.");
         return new StoreAnswer(long.Parse(revision, CultureInfo.InvariantCulture), words[1] == "+", words[2..]);
     }
 }

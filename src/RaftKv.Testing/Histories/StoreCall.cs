@@ -64,7 +64,7 @@ public sealed class StoreCall
         int question = words.IndexOf("?");
         int colon = words.IndexOf(":");
         if (question < 0 || colon < question)
-            throw new FormatException($"'{text}': a transaction has its conditions before a ? and its branches around a :.");
+            throw new FormatException($"'{text}' is not a valid transaction. Expected 'conditions ? then-steps : else-steps'.");
         return new StoreCall
         {
             IsTransaction = true,

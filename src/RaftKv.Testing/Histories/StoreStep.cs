@@ -43,7 +43,7 @@ public sealed record StoreStep(StoreStepKind Kind, string Key, string? Text = nu
         ["del", var key] => new StoreStep(StoreStepKind.Delete, Token.Key(key)),
         ["get", var key] => new StoreStep(StoreStepKind.Get, Token.Key(key)),
         ["range", var key, var end] => new StoreStep(StoreStepKind.Range, Token.Key(key), Token.Key(end)),
-        _ => throw new FormatException($"'{string.Join(' ', words)}' is no step: put k v, del k, get k or range k end."),
+        _ => throw new FormatException($"'{string.Join(' ', words)}' is not a valid step. Expected put k v, del k, get k or range k end."),
     };
 }
 
@@ -57,5 +57,5 @@ public sealed record StoreGuard(string Key, string? Value)
 
     internal static StoreGuard Parse(string word) => word.Split('=') is [var key, var value]
         ? new StoreGuard(Token.Key(key), Token.Read(value))
-        : throw new FormatException($"'{word}' is no condition: key=value or key=-.");
+        : throw new FormatException($"'{word}' is not a valid condition. Expected key=value or key=-.");
 }

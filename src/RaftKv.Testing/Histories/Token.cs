@@ -52,7 +52,7 @@ internal static class Token
                 continue;
             }
             if (i + 2 >= token.Length || !byte.TryParse(token.AsSpan(i + 1, 2), NumberStyles.HexNumber, null, out byte b))
-                throw new FormatException($"'{token}': a % is followed by two hexadecimal digits.");
+                throw new FormatException($"'{token}' has an invalid escape sequence: % must be followed by two hexadecimal digits.");
             bytes.Add(b);
             i += 2;
         }

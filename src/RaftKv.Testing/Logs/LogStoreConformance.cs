@@ -73,7 +73,7 @@ public static class LogStoreConformance
     private static void HardStates(ModelComparison trial)
     {
         if (Groups.Any(group => trial.Store.ReadHardState(group) is not null))
-            throw new LogStoreFaultException("A store that was never written has a hard state; it must return null.", null);
+            throw new LogStoreFaultException("The log store returned a hard state although none was written; it must return null.", null);
         trial.Flush();
         foreach (int bytes in (int[])[80, 1, 200_000, 79])
         {

@@ -161,7 +161,7 @@ internal sealed class ModelComparison(LogStoreHarness harness) : IDisposable
                 return $"entry {first + i} of group {number} is {(i == read.Length ? "missing" : "different")}";
             read[i].AsSpan().Clear();
         }
-        return read.Length > wanted ? $"reading the entries {first} to {last} of group {number} returns more than these" : null;
+        return read.Length > wanted ? $"reading the entries {first} to {last} of group {number} returns more entries than requested" : null;
     }
 
     private sealed record Group(long First, ImmutableList<byte[]> Entries, byte[]? State)

@@ -149,7 +149,7 @@ internal sealed class ProgressCheck(ScenarioRun run, Scenario scenario, Workload
             if (_faulty.Contains(leader.Id) || IsSlowerThanQuorum(leader) || _faulty.Any(member => IsDeposing(member, leader, term)))
                 _established = null;
             else if (leader.Driver!.Role != Role.Leader || leader.Driver.Term != term)
-                throw Violation($"member {leader.Id} has lost its leadership of term {term}, although no other member would lead better");
+                throw Violation($"member {leader.Id} has lost its leadership of term {term}, although no other member was better suited to lead");
         }
         else if (_cluster.Leader is { IsWorking: true, Driver: { } driver } elected && _terms.Values.All(known => known <= driver.Term)
             && !_faulty.Contains(elected.Id) && !IsSlowerThanQuorum(elected)

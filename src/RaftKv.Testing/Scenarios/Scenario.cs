@@ -119,7 +119,7 @@ public sealed class Scenario
             if (line.Length == 0 || line[0] == '#')
                 continue;
             if (!hasHeader && line != Header)
-                throw new FormatException($"Line {i + 1}: a scenario begins with '{Header}'.");
+                throw new FormatException($"Line {i + 1}: a scenario must begin with '{Header}'.");
             string[] words = line.Split(' ', 3, StringSplitOptions.RemoveEmptyEntries);
             if (!hasHeader)
                 hasHeader = true;
@@ -150,5 +150,5 @@ public sealed class Scenario
         where T : IParsable<T> =>
         settings.TryGetValue(name, out string? text) && T.TryParse(text, CultureInfo.InvariantCulture, out T? value)
             ? value
-            : throw new FormatException($"The scenario says no {name}.");
+            : throw new FormatException($"The scenario's setting '{name}' is missing or invalid.");
 }

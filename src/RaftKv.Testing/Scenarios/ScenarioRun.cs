@@ -154,7 +154,10 @@ internal sealed class ScenarioRun : IDisposable
         }
         _progress?.Finish();
         if (_scenario.HoldsFormat && !_faults.HasActivated && Cluster.Checks.NewestFormat != Cluster.Options.Formats.Min)
-            throw new SimulationException($"Seed {_scenario.Seed}: {Cluster.Checks.NewestFormat} is written although nobody activated it.");
+        {
+            throw new SimulationException(
+                $"Seed {_scenario.Seed}: log format {Cluster.Checks.NewestFormat} is in use, although it was never activated.");
+        }
     }
 
     /// <summary>Advances virtual time, and throws if a guarded task has failed.</summary>

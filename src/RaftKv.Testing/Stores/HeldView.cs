@@ -26,7 +26,7 @@ internal sealed class HeldView(SimulatedNode node, MvccStore store) : IDisposabl
             return;
         _view.TryHash(0, out uint hash);
         if ((_hash ??= hash) != hash)
-            throw new SimulationException($"A reader of member {Member} sees another state at revision {_view.Revision} than before.");
+            throw new SimulationException($"A reader of member {Member} saw the state at revision {_view.Revision} change between two reads.");
     }
 
     /// <summary>Ends the read.</summary>

@@ -149,7 +149,7 @@ public sealed class KeyValueWorkload : Workload
             ["bulk", var bytes] => CallAsync(client, node, $"txn bulk=set ? put bulk {Incompressible(random, Number(bytes))} :"),
             ["verify"] => VerifyAsync(node),
             ["hold", var millis] => HoldAsync(node, NowMicros + (1000 * Number(millis))),
-            _ => throw new FormatException($"'{words}' is no action of a client."),
+            _ => throw new FormatException($"'{words}' is not a valid client action."),
         };
     }
 
@@ -262,9 +262,12 @@ public sealed class KeyValueWorkload : Workload
         if (_holders.TryGetValue(name, out ILockHolder? before))
         {
             if (before.Holds)
-                throw new SimulationException($"Two hold lock {name}: the one of token {before.Token} could take itself for the holder yet.");
+            {
+                throw new SimulationException(
+                    $"Lock {name} has two holders: the previous holder, with token {before.Token}, may still consider the lock held.");
+            }
             if (holder.Token <= before.Token)
-                throw new SimulationException($"The holder of lock {name} has token {holder.Token}, the one before it had {before.Token}.");
+                throw new SimulationException($"Fencing tokens of lock {name} must increase, but token {holder.Token} follows token {before.Token}.");
         }
         _holders[name] = holder;
     }

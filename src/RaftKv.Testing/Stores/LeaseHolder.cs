@@ -124,7 +124,7 @@ internal sealed class LeaseHolder(KeyValueWorkload workload, long id, long milli
                 if (view.GetBlob(_blob) is not null)
                     _seenAt ??= applied;
                 else if (applied >= _seenAt)
-                    throw new SimulationException($"Member {node.Id} ended lease {id} while its holder could take it for alive.");
+                    throw new SimulationException($"Member {node.Id} expired lease {id} while its holder could still consider it valid.");
             }
             catch (StorageFailedException) when (node.Disk.IsOff)
             {

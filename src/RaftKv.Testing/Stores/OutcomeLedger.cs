@@ -49,7 +49,7 @@ internal sealed class OutcomeLedger
         {
             long times = entry.Times(view);
             if (times > (entry.Outcome == WriteOutcome.NotApplied ? 0 : 1) || (times == 0 && entry.Outcome == WriteOutcome.Applied))
-                yield return $"outcomes are true: {entry.What} was reported as {entry.Outcome}, and has happened {times} times";
+                yield return $"wrong write outcome: {entry.What} was reported as {entry.Outcome}, but was applied {times} times";
         }
     }
 

@@ -54,7 +54,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
         List<string> breaches = [.. _ledger.Judge(view)];
         long updates = OutcomeLedger.Puts(view, OutcomeLedger.Prefix + "update/");
         if (!workload.WasDistorted && OutcomeLedger.Number(view, Tally) is var tally && tally != updates)
-            breaches.Add($"optimistic transactions are serializable: {updates} have committed an increment, but the sum is {tally}");
+            breaches.Add($"optimistic transactions are not serializable: {updates} transactions have committed an increment, but the sum is {tally}");
         return breaches;
     }
 
@@ -91,7 +91,7 @@ internal sealed class OutcomeWorkload(KeyValueWorkload workload)
             case "guarded":
                 return await WriteUnderLockAsync(store, action + "lock", marker).ConfigureAwait(false);
             default:
-                throw new FormatException($"'{kind}' is no kind of write.");
+                throw new FormatException($"'{kind}' is not a valid kind of write.");
         }
     }
 

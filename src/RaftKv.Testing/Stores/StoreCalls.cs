@@ -63,6 +63,6 @@ public static class StoreCalls
         (StoreStepKind.Range, RangeResult found) =>
             StoreAnswer.Pairs(found.Items.Where(pair => !LeaseLock.Owns(pair.KeyText))
                 .Select(pair => KeyValuePair.Create(pair.KeyText, pair.ValueText))),
-        _ => throw new InvalidOperationException($"'{step}' was answered with a {result.GetType().Name}."),
+        _ => throw new InvalidOperationException($"The step '{step}' returned an unexpected result of type {result.GetType().Name}."),
     };
 }

@@ -42,7 +42,7 @@ internal sealed class ClusterChecks
             return;
         }
         if (known.Term != command.Position.Term || !command.Payload.Span.SequenceEqual(known.Payload))
-            throw new SimulationException($"Member {member} applied another command at {command.Position} than was applied before.");
+            throw new SimulationException($"Member {member} applied a command at {command.Position} that differs from the one applied there before.");
     }
 
     /// <summary>State Machine Safety for an <see cref="ExtraGroup"/>: whether the same number of commands has always given this hash.</summary>
@@ -58,7 +58,10 @@ internal sealed class ClusterChecks
         if (configuration.Format.IsAtLeast(NewestFormat))
             NewestFormat = configuration.Format;
         if (!configuration.Voters.IsEmpty && node.Speaks is var spoken && !spoken.Covers(configuration.Format))
-            throw new SimulationException($"Member {node.Id} speaks {spoken} and goes on where {configuration.Format} is written.");
+        {
+            throw new SimulationException(
+                $"Member {node.Id} supports only log format {spoken}, but keeps running while format {configuration.Format} is active.");
+        }
     }
 
     public void AfterStep(List<SimulatedNode> nodes)

@@ -18,9 +18,15 @@ internal static class DecisionCheck
         RaftStatus status = leader.Status;
         (Configuration before, Configuration after) = (leader.ConfigurationAt(status.Commit), status.Configuration);
         if (after.Voters.Length < Math.Min(before.Voters.Length, cluster.Options.Voters))
-            throw new SimulationException($"Leader {status.Self} goes from {before} to {after}, with too few voters: {decision}");
+        {
+            throw new SimulationException(
+                $"Leader {status.Self} changed the configuration from {before} to {after}, with too few voters: {decision}");
+        }
         if (Borne(after) < Borne(before))
-            throw new SimulationException($"Leader {status.Self} goes from {before} to {after}, which tolerates fewer failures: {decision}");
+        {
+            throw new SimulationException(
+                $"Leader {status.Self} changed the configuration from {before} to {after}, which tolerates fewer failures: {decision}");
+        }
 
         int Borne(Configuration members) => members.Voters.ToArray().Count(Counts) - (members.Voters.Length / 2 + 1);
 

@@ -41,7 +41,7 @@ internal sealed class ExtraGroup
         _machine = new HashChainMachine((count, hash) =>
         {
             if (!node.Disk.IsOff && !cluster.Checks.Agrees(id, disk, count, hash))
-                Fail(id, $"has another state after {count} commands than was reached before");
+                Fail(id, $"has a state after {count} commands that differs from the state recorded for those commands");
         })
         { CheckpointBytes = _kind.CheckpointBytes };
         int openings = 0;

@@ -64,7 +64,10 @@ internal sealed class ProcessProbe(SimulatedCluster cluster, SimulatedNode node,
         if (process.IsOver)
             return;
         if (!SimulatedScheduler.IsEntered)
-            cluster.Violation ??= new SimulationException($"The Raft loop of member {node.Id} runs where a caller's code could continue inside it.");
+        {
+            cluster.Violation ??= new SimulationException($"The Raft loop of member {node.Id} is running outside the simulated scheduler, "
+                + "so a caller's continuation could run inline in the loop.");
+        }
         if (_isNewDriver && process.Driver.StopReason is null)
             Check(() => cluster.Checks.Follows(node, Core.Status.Configuration));
         _isNewDriver = false;

@@ -113,7 +113,7 @@ public sealed class SimulatedCluster
         try
         {
             if (!Events.RunNext())
-                throw new SimulationException("Nothing is left to happen.");
+                throw new SimulationException("The simulation cannot continue, because no events are scheduled.");
             if (Violation is { } violation)
                 ExceptionDispatchInfo.Throw(violation);
             Checks.AfterStep(_nodes);

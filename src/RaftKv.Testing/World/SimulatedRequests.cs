@@ -87,7 +87,7 @@ internal sealed class SimulatedRequests(
     public void End()
     {
         RaftNodeStatus last = runtime.Status;
-        RaftKvException gone = new("The member's process is gone.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
+        RaftKvException gone = new("The member's simulated process is no longer running.", WriteOutcome.NotApplied) { Error = RaftKvError.Stopped };
         _final = new RaftNodeStatus
         {
             NodeId = last.NodeId,
@@ -127,11 +127,11 @@ internal sealed class SimulatedRequests(
         ReadOnlyMemory<byte> command = process.IsPaused ? payload.ToArray() : payload;
         if (Status.StopReason is not null || cluster.NowMicros >= node.OverloadedUntilMicros)
             return CallAsync(() => write(command), WriteOutcome.Unknown);
-        RaftKvException overload = new("The memory for requests is used up.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+        RaftKvException overload = new("The memory budget for requests is exhausted.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
         if (!random.Chance(BusyShare))
         {
             Forward(() => write(command), WriteOutcome.Unknown, static _ => { }, static _ => { });
-            overload = new RaftKvException("The deadline passed.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
+            overload = new RaftKvException("The request did not complete before its deadline.", WriteOutcome.Unknown) { Error = RaftKvError.Timeout };
         }
         return CallAsync(() => ValueTask.FromException<T>(overload), WriteOutcome.Unknown);
     }

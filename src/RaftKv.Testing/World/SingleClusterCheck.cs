@@ -26,7 +26,7 @@ internal sealed class SingleClusterCheck
             _foundedIn = core.Term;
         long identity = core.ConfigurationAt(core.Commit).Identity;
         if (identity != 0 && _identity != 0 && identity != _identity)
-            throw new SimulationException($"Member {member} belongs to cluster {identity:x16}, but there is cluster {_identity:x16}.");
+            throw new SimulationException($"Member {member} belongs to cluster {identity:x16}, but cluster {_identity:x16} already exists.");
         _identity = identity == 0 ? _identity : identity;
     }
 

@@ -97,7 +97,8 @@ public sealed class RangeReader : IDisposable
 
     private Storage.Mvcc.RangeResult Find(RangeQuery query) => _reader.Use(store => store == _store
         ? RefuseDropped(_view.Range(query))
-        : throw new RaftKvException("The store was replaced by another member's while the range was read.", WriteOutcome.NotApplied)
+        : throw new RaftKvException(
+            "The range read was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         });

@@ -59,7 +59,8 @@ internal sealed class StoreCopy : IDisposable
     {
         if (store != _store)
         {
-            throw new RaftKvException("The store was replaced by another member's during the backup.", WriteOutcome.NotApplied)
+            throw new RaftKvException(
+                "The backup was interrupted, because the store was replaced by a snapshot from another member.", WriteOutcome.NotApplied)
             {
                 Error = RaftKvError.Busy,
             };

@@ -228,13 +228,14 @@ internal sealed class StoreProposer(IRaftNode node, RequestRules rules, WriteAdm
             "The write has changed nothing, and its response was too large to keep.",
             inner: Refusal(RaftKvError.Busy, "Send it again as a new write.")),
         StoreStatus.AppliedUnanswered => throw TooLarge("The write has happened, but its response was too large to keep.", WriteOutcome.Applied),
-        StoreStatus.GivenUp => throw new RaftKvException("A later write has reused this write's slot in its session.", WriteOutcome.Unknown),
+        StoreStatus.GivenUp => throw new RaftKvException(
+            "A later write has reused this write's session slot, so the result of this write is no longer available.", WriteOutcome.Unknown),
         StoreStatus.LeaseNotFound => throw LeaseNotFound(result.RequestedRevision),
         StoreStatus.LeaseTaken => throw Refusal(RaftKvError.LeaseTaken, $"A lease with the ID {result.RequestedRevision} already exists."),
         StoreStatus.Alarmed => throw WriteAdmission.Refusal((AlarmKind)result.RequestedRevision),
         StoreStatus.KeyNotFound => throw Refusal(
             RaftKvError.KeyNotFound, "The put has KeepsValue or KeepsLease set, but the key does not exist."),
-        _ => throw Refusal(RaftKvError.Unspecified, "This version of the store does not know the command."),
+        _ => throw Refusal(RaftKvError.Unspecified, "This version of the store does not support the command."),
     };
 
     public static RaftKvException LeaseNotFound(long id) =>

@@ -184,7 +184,7 @@ internal sealed class StoreReader(KeyValueStateMachine machine, IRaftNode node)
             throw new RaftKvException(WitnessRefusal.Message, WriteOutcome.NotApplied, node.Leader) { Error = RaftKvError.Witness };
         if (status.IsRebuilding)
         {
-            throw new RaftKvException("The member's state is being rebuilt from another member's.", WriteOutcome.NotApplied, node.Leader)
+            throw new RaftKvException("The member's state is being rebuilt from another member.", WriteOutcome.NotApplied, node.Leader)
             {
                 Error = RaftKvError.Repairing,
             };

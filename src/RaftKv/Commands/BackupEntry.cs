@@ -53,7 +53,7 @@ internal readonly struct BackupEntry
             return false;
         int length = BinaryPrimitives.ReadInt32LittleEndian(source.Span);
         if (length is < 1 or > BytesMax)
-            throw new InvalidDataException($"an entry has {length} bytes");
+            throw new InvalidDataException($"an entry has an invalid length of {length} bytes");
         if (source.Length - LengthBytes < length)
             return false;
         WireReader reader = new(source.Slice(LengthBytes, length));

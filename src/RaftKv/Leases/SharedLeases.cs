@@ -85,7 +85,8 @@ internal sealed class SharedLeases(ILeases leases, TimeProvider time, Func<long>
     }
 
     private static RaftKvException TooSlow(RaftKvException gone) => new(
-        $"The write took longer than its TimeToLive or a minute {AttemptsMax} times, and nothing was written. Try again, or use a longer TimeToLive.",
+        $"Nothing was written, because each of {AttemptsMax} attempts took longer than the write's TimeToLive or one minute. Try again, "
+        + "or use a longer TimeToLive.",
         WriteOutcome.NotApplied, inner: gone)
     {
         Error = RaftKvError.Timeout,

@@ -120,7 +120,8 @@ internal sealed class StoreRewriter(KeyValueStateMachine machine, MvccOptions op
 
     bool ICommandResults.IsAwaited(int index) => false;
 
-    void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) => throw new InvalidOperationException("No result is awaited.");
+    void ICommandResults.Set(int index, ReadOnlyMemory<byte> result) =>
+        throw new InvalidOperationException("A command result was set during a store rewrite, although no caller is waiting for it.");
 
     private static bool IsOwn(string name) => name is CopyName or SpoolName;
 

@@ -59,6 +59,6 @@ internal sealed class TrackedReceiver(IMachineReceiver receiver) : IMachineRecei
     {
         _isIdle = false;
         if (_isDiscarded)
-            throw new StorageIoException("An erasure has deleted the file of this transfer, because it made no progress.");
+            throw new StorageIoException("An erasure deleted the file of this snapshot transfer, because the transfer had stalled.");
     }
 }

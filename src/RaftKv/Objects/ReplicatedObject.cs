@@ -157,7 +157,9 @@ public sealed class ReplicatedObject<TState> : IDisposable
         {
             byte[] bytes = _codec.WriteCommand(command);
             ICommand<TState> copy = _codec.ReadCommand(bytes, isOwn: true);
-            return copy.GetType() == command.GetType() ? (bytes, copy) : throw new InvalidDataException($"It comes back as {copy.GetType().Name}.");
+            return copy.GetType() == command.GetType()
+                ? (bytes, copy)
+                : throw new InvalidDataException($"The command is deserialized as a different type, {copy.GetType().Name}.");
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

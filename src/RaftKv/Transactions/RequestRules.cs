@@ -32,7 +32,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     public void CheckKey(ReadOnlyMemory<byte> key)
     {
         if (key.IsEmpty)
-            throw new InvalidRequestException(RequestError.KeyEmpty, "The key is empty; a key has at least one byte.");
+            throw new InvalidRequestException(RequestError.KeyEmpty, "The key is empty; a key must have at least one byte.");
         if (key.Length > keyBytesMax)
         {
             throw new InvalidRequestException(RequestError.KeyTooLong,
@@ -134,7 +134,7 @@ internal sealed class RequestRules(int keyBytesMax, int requestBytesMax, int tra
     private void CheckShape(Transaction transaction, int budget, int depth)
     {
         if (depth > NestingMax)
-            throw new InvalidRequestException(RequestError.TooManyOperations, $"Transactions may be nested {NestingMax} deep; this one is deeper.");
+            throw new InvalidRequestException(RequestError.TooManyOperations, $"The transaction exceeds the maximum nesting depth of {NestingMax}.");
         int size = Math.Max(transaction.Compares.Count, Math.Max(transaction.Success.Count, transaction.Failure.Count));
         if (size > budget)
         {

@@ -101,7 +101,7 @@ public sealed class WatchSet : IDisposable
     {
         ArgumentNullException.ThrowIfNull(news);
         if (news.Source is not ({ } watcher, long from) || watcher.Set != this)
-            throw new ArgumentException("The argument does not contain changes of a watch in this set.", nameof(news));
+            throw new ArgumentException("The specified changes do not belong to a watch in this set.", nameof(news));
         if (_hub.Rewind(watcher, from))
             Wake(watcher);
     }

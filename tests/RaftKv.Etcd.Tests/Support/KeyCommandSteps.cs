@@ -14,7 +14,7 @@ internal static class KeyCommandSteps
             (["put", "a/2", "@no-file", "-o", "json"], 0, """{"revision":3}"""),
             (["put", "--hex", "620aff", $"--file={given}"], 0, "Put at revision 4."),
             (["put", "a/1", "two\nlines"], 0, "Put at revision 5."),
-            (["put", "a/1"], 1, "Give the value either after the key or by --file."),
+            (["put", "a/1"], 1, "Specify the value exactly once: either as an argument after the key, or with --file."),
             (["get", "a/1"], 0, "two\nlines"),
             (["get", "a/1", "--revision=2", "-o", "json"], 0, """{"key":"a/1","value":"grüße","createRevision":2,"modRevision":2,"version":1}"""),
             (["get", "a/"], 1, "There is no key 'a/'."),

@@ -138,7 +138,7 @@ public sealed class JobRunTests
     [Theory]
     [InlineData("condition", "A condition of the transaction")]
     [InlineData("duplicate", "InvalidRequestException")]
-    [InlineData("else", "has an Else branch")]
+    [InlineData("else", "must not have an Else branch")]
     public async Task A_transaction_that_cannot_be_committed_fails_the_run_and_writes_nothing(string flaw, string error)
     {
         await using JobFleet fleet = await CreateAsync(members: 1);

@@ -128,7 +128,7 @@ internal sealed class DamagedCluster : IDisposable
     // the leader.
     private static void Restart(SimulatedNode node)
     {
-        Assert.Contains("holds less than the member acknowledged", node.Driver!.StopReason!.Message, StringComparison.Ordinal);
+        Assert.Contains("holds less data than the member acknowledged", node.Driver!.StopReason!.Message, StringComparison.Ordinal);
         node.Exit();
         node.Start();
     }

@@ -92,7 +92,7 @@ public class PackedDamageTests
             Forge(store, (_, old) => old with { Place = old.Place + shift, StoredLength = old.StoredLength + extraBytes });
 
             Assert.Contains("do not add up", Assert.Throws<StorageCorruptException>(() => store.TryGet(Key(Victim), out _)).Message);
-            Assert.Contains("bytes of fragments", Assert.Single(store.Check().Defects));
+            Assert.Contains("the fragments hold", Assert.Single(store.Check().Defects));
         }
         Assert.Equal([Victim], SalvageLostKeys());
     }
@@ -103,7 +103,7 @@ public class PackedDamageTests
         using MvccStore store = Fill();
         Forge(store, (transaction, _) => store.Trees.Writer.WriteValue(transaction, ValueOf(Victim)));
 
-        Assert.Contains("bytes of fragments", Assert.Single(store.Check().Defects));
+        Assert.Contains("the fragments hold", Assert.Single(store.Check().Defects));
     }
 
     [Fact]

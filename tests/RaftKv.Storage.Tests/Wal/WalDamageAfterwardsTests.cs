@@ -194,7 +194,7 @@ public sealed class WalDamageAfterwardsTests
         disk.Kill();
         disk.MakeUnreadable(disk.Files()[0], 8192, 1);
         StorageCorruptException error = Assert.Throws<StorageCorruptException>(() => WalWorld.Open(disk));
-        Assert.Contains("the device cannot read the place where the log ends", error.Message, StringComparison.Ordinal);
+        Assert.Contains("the device cannot read the end of the log", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

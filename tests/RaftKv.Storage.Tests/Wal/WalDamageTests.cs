@@ -96,7 +96,7 @@ public sealed class WalDamageTests
         WalRecordInfo last = Find(disk, file, index: 10);
         disk.MakeUnreadable(file, last.Offset, 1);
         StorageCorruptException error = Assert.Throws<StorageCorruptException>(() => WriteAheadLog.Open(disk.Root, Keep));
-        Assert.Contains("the device cannot read the place where the log ends", error.Message, StringComparison.Ordinal);
+        Assert.Contains("the device cannot read the end of the log", error.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -28,7 +28,7 @@ public sealed class LogStoreConformanceTests
     [InlineData(Flaw.IgnoresTruncate, "Truncated_entries_are_replaced", "entry 20 of group 0 is different")]
     [InlineData(Flaw.ReleasesOneTooMany, "A_log_goes_on_after_what_was_released_also_beyond_its_end", "entry 2 of group 0")]
     [InlineData(Flaw.MixesGroups, "Groups_are_kept_apart", "group 0")]
-    [InlineData(Flaw.ReadsBeyondTheRange, "Any_range_is_read_and_a_reader_may_stop_early", "more than these")]
+    [InlineData(Flaw.ReadsBeyondTheRange, "Any_range_is_read_and_a_reader_may_stop_early", "more entries than requested")]
     [InlineData(Flaw.SharesItsArrays, "Entries_of_all_sizes_are_read_as_they_were_appended", "is different")]
     [InlineData(Flaw.BelongsToOneThread, "Calls_may_come_from_one_thread_after_another", "another thread")]
     public void A_flawed_log_store_fails_with_a_description_of_the_flaw(Flaw flaw, string name, string words) =>

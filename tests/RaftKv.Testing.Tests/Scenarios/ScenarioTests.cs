@@ -36,9 +36,9 @@ public sealed class ScenarioTests
         Assert.Equal(Store.Run(9).TraceHash, Store.Run(Scenario.Parse(Store.Scenario(9).ToString())).TraceHash);
 
     [Theory]
-    [InlineData("seed 1", "Line 1: a scenario begins with")]
+    [InlineData("seed 1", "Line 1: a scenario must begin with")]
     [InlineData("raftkv-scenario 1\nat noon crash 1", "Line 2: 'at noon crash 1' is neither")]
-    [InlineData("raftkv-scenario 1\nseed 1\nrun 5", "says no members")]
+    [InlineData("raftkv-scenario 1\nseed 1\nrun 5", "'members' is missing")]
     public void A_malformed_scenario_is_rejected(string text, string message) =>
         Assert.Contains(message, Assert.Throws<FormatException>(() => Scenario.Parse(text)).Message, StringComparison.Ordinal);
 
@@ -47,6 +47,6 @@ public sealed class ScenarioTests
     {
         Scenario scenario = Scenario.Parse("raftkv-scenario 1\nseed 1\nmembers 3\nrun 1000\nat 5 crush 1\n");
 
-        Assert.Contains("'crush 1' is no fault", Store.Run(scenario).Failure, StringComparison.Ordinal);
+        Assert.Contains("'crush 1' is not a valid fault", Store.Run(scenario).Failure, StringComparison.Ordinal);
     }
 }

@@ -99,7 +99,7 @@ public sealed class FoundingRestoreTests
         RaftKvException refusal = await Assert.ThrowsAsync<RaftKvException>(() => site.OpenAsync(Options(null, 4096)));
         KeyValueStore second = await site.OpenAsync(Options(site.Newest, 100_000));
 
-        Assert.Contains("half restored", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("partially restored", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(content, await Site.ContentAsync(second));
         Assert.Empty(Directory.GetFiles(Path.Combine(directory, "store", "restore")));
     }

@@ -18,7 +18,7 @@ public sealed partial class ObjectJsonTests
         ArgumentException refused = Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Leaky, Types>("leaky"));
 
         Assert.StartsWith(
-            "JSON would not bring back Leaky.hidden, Leaky.Field, Leaky.GetOnly, Leaky.PrivateSet, Touch.amount, Inner.Count. ", refused.Message,
+            "A JSON round trip would lose Leaky.hidden, Leaky.Field, Leaky.GetOnly, Leaky.PrivateSet, Touch.amount, Inner.Count. ", refused.Message,
             StringComparison.Ordinal);
     }
 
@@ -48,8 +48,8 @@ public sealed partial class ObjectJsonTests
     }
 
     [Theory]
-    [InlineData(true, "A Circle would come back as a Shape")]
-    [InlineData(false, "Sound.Stack with another value. It reverses a stack")]
+    [InlineData(true, "A Circle would be deserialized as a Shape")]
+    [InlineData(false, "the value of Sound.Stack. JSON reverses a stack")]
     public async Task A_state_that_would_not_round_trip_gets_no_snapshot(bool isDerived, string reason)
     {
         await using OneMember member = await OneMember.OpenAsync();
@@ -68,13 +68,13 @@ public sealed partial class ObjectJsonTests
 
         ArgumentException refused = Assert.Throws<ArgumentException>(() => member.Store.OpenObject<Names, Types>("names"));
 
-        Assert.StartsWith("JSON would not bring back the comparer of Names.Ranked, Names.Unique. ", refused.Message, StringComparison.Ordinal);
+        Assert.StartsWith("A JSON round trip would lose the comparer of Names.Ranked, Names.Unique. ", refused.Message, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData("comparer", "the comparer of Stock.Shelves. ")]
-    [InlineData("object", "held twice, once in Stock.")]
-    [InlineData("list", "held twice, once in Stock.Orders. ")]
+    [InlineData("object", "referenced twice, once in Stock.")]
+    [InlineData("list", "referenced twice, once in Stock.Orders. ")]
     [InlineData("harmless", null)]
     public async Task A_state_whose_deserialized_copy_would_behave_differently_gets_no_snapshot(string how, string? reason)
     {

@@ -130,7 +130,7 @@ public sealed class ObjectOutcomeTests
         world.Run(PostAsync(replicas[1], 1000));
         world.Cluster.Run(60 * Second);
 
-        Assert.Contains(replicas, replica => replica.Warning?.Contains("another replica had another state", StringComparison.Ordinal) == true);
+        Assert.Contains(replicas, replica => replica.Warning?.Contains("another replica had a different state", StringComparison.Ordinal) == true);
         Assert.Single(replicas.Select(replica => world.Run(ReadAsync(replica))[0]).Distinct());
         KeyValueStore store = world.Store(world.Cluster.Nodes[0]);
         long revision = store.Status.Revision;
@@ -159,7 +159,7 @@ public sealed class ObjectOutcomeTests
                 nodes[2].Pause();
         }
 
-        Assert.Contains(replicas, replica => replica.Warning?.Contains("another replica had another state", StringComparison.Ordinal) == true);
+        Assert.Contains(replicas, replica => replica.Warning?.Contains("another replica had a different state", StringComparison.Ordinal) == true);
     }
 
     [Fact]

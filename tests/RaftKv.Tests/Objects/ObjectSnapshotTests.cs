@@ -144,8 +144,8 @@ public sealed class ObjectSnapshotTests
         await bank.SnapshotAsync();
 
         Assert.Equal(await bank.QueryAsync(state => state.Notes[0]), await other.QueryAsync(state => state.Notes[0]));
-        Assert.Contains("is not deterministic: the same commands gave another state", bank.Warning, StringComparison.Ordinal);
-        Assert.Contains("is not deterministic: another replica had another state", other.Warning, StringComparison.Ordinal);
+        Assert.Contains("is not deterministic: the same commands produced a different state", bank.Warning, StringComparison.Ordinal);
+        Assert.Contains("is not deterministic: another replica had a different state", other.Warning, StringComparison.Ordinal);
     });
 
     [Fact]
@@ -191,8 +191,8 @@ public sealed class ObjectSnapshotTests
     });
 
     [Theory]
-    [InlineData("s", "Keys of its snapshot were deleted")]
-    [InlineData("e", "Some of its keys are missing")]
+    [InlineData("s", "Keys of the object's snapshot were deleted")]
+    [InlineData("e", "Some of the object's keys are missing")]
     public void Deleted_object_keys_stop_a_new_replica_until_a_running_replica_writes_a_snapshot(string kind, string reason) =>
         SimulatedMember.Run(async member =>
         {

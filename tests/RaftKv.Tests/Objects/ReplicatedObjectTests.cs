@@ -114,9 +114,9 @@ public sealed class ReplicatedObjectTests
 
         RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await older.QueryAsync(state => state.Sum()));
         Assert.Equal(
-            "The object 'bank' has stopped on this replica; the store still runs. This build cannot read one of its commands. OlderBankJson has no "
-            + "command 'Close'. If the command was renamed, set TypeInfoPropertyName = \"Close\" in its [JsonSerializable]. Otherwise restore the "
-            + "command, or deploy the build that has it.",
+            "The object 'bank' has stopped on this replica; the store still runs. This build cannot read one of the object's commands. "
+            + "OlderBankJson has no command 'Close'. If the command was renamed, set TypeInfoPropertyName = \"Close\" in its [JsonSerializable]. "
+            + "Otherwise restore the command, or deploy the build that has it.",
             stopped.Message);
         Assert.Equal(stopped.Message, older.Fault?.Message);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await older.ExecuteAsync(new Transfer("reserve", "a", 1)));
@@ -199,7 +199,7 @@ public sealed class ReplicatedObjectTests
         await member.PutAsync("raftkv/objects/bank/extra");
 
         RaftKvException stopped = await Assert.ThrowsAsync<RaftKvException>(async () => await bank.QueryAsync(_ => 0));
-        Assert.Contains("'raftkv/objects/bank/extra' was written by a newer RaftKv, or by something else", stopped.Message, StringComparison.Ordinal);
+        Assert.Contains("'raftkv/objects/bank/extra' was written by a newer RaftKv, or is not part of", stopped.Message, StringComparison.Ordinal);
     });
 
     [Fact]

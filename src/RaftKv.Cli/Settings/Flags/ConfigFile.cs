@@ -100,7 +100,7 @@ internal sealed class ConfigFile
             return _anchors.GetValueOrDefault(alias.Value) ?? throw new YamlException(alias.Start, alias.End, $"unknown anchor {alias.Value}");
         NodeEvent start = parser.Consume<NodeEvent>();
         if (depth > DepthMax)
-            throw new YamlException(start.Start, start.End, "it is nested too deeply");
+            throw new YamlException(start.Start, start.End, "the file is nested too deeply");
         object value = start switch
         {
             SequenceStart => ParseList(parser, depth + 1),
@@ -159,7 +159,8 @@ internal sealed class ConfigFile
             }
             else if (Prefixes.ContainsKey(name))
             {
-                Set(name, value as Dictionary<string, object> ?? throw new SettingsException($"{_path}: {key} takes settings, as name: value"));
+                Set(name, value as Dictionary<string, object> ?? throw new SettingsException(
+                    $"{_path}: {key} must contain nested settings of the form name: value"));
             }
             else if (FlagTable.All.TryGetValue(name, out Flag? flag))
             {

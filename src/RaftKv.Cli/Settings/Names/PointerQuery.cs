@@ -101,7 +101,7 @@ internal static class PointerQuery
             labels.Add(Encoding.ASCII.GetString(response.AsSpan(at + 1, length)));
             at += 1 + length;
         }
-        throw new IOException("A name in the DNS response has no end.");
+        throw new IOException("A name in the DNS response is not terminated.");
     }
 
     private static int Number(byte[] bytes, int at) => BinaryPrimitives.ReadUInt16BigEndian(bytes.AsSpan(at, 2));

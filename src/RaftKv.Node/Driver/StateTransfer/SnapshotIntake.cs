@@ -17,7 +17,8 @@ public sealed class SnapshotIntake(IMachineReceiver receiver, long fetch, Action
     public SnapshotHolding? Held => null;
 
     /// <inheritdoc/>
-    public void ReadBack(long offset, Span<byte> destination) => throw new InvalidOperationException("Nothing is held.");
+    public void ReadBack(long offset, Span<byte> destination) =>
+        throw new InvalidOperationException("No snapshot data has been received, so none can be read back.");
 
     /// <inheritdoc/>
     public void Begin(SnapshotDescription description, long offset)

@@ -31,10 +31,10 @@ internal abstract class CheckpointStream : Stream
     public override void SetLength(long value) => _ = Length;
 
     public override int Read(byte[] buffer, int offset, int count) =>
-        CanRead ? Read(buffer.AsSpan(offset, count)) : throw new NotSupportedException("Save cannot read its stream.");
+        CanRead ? Read(buffer.AsSpan(offset, count)) : throw new NotSupportedException("The stream passed to Save is write-only.");
 
     public override void Write(byte[] buffer, int offset, int count) =>
-        Write(CanWrite ? buffer.AsSpan(offset, count) : throw new NotSupportedException("Load cannot write to its stream."));
+        Write(CanWrite ? buffer.AsSpan(offset, count) : throw new NotSupportedException("The stream passed to Load is read-only."));
 
     public override void Flush()
     {

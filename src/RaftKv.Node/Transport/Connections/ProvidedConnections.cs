@@ -18,7 +18,8 @@ internal static class ProvidedConnections
         Task<Connection> opening = Task.Run(
             async () =>
             {
-                MemberConnection given = await open().ConfigureAwait(false) ?? throw new IOException("The provider of connections returned null.");
+                MemberConnection given = await open().ConfigureAwait(false)
+                    ?? throw new IOException("The connection provider returned null instead of a stream.");
                 return new Connection(new ProvidedStream(given.Stream), given.RemoteAddress ?? dialed, given.OwnAddress);
             },
             CancellationToken.None);

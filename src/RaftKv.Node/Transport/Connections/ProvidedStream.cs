@@ -101,7 +101,9 @@ internal sealed class ProvidedStream(Stream stream) : ConnectionStream
         try
         {
             int count = await stream.ReadAsync(_arrived, _released.Token).ConfigureAwait(false);
-            return count is >= 0 and <= ReadBytes ? count : throw new IOException($"A read of {ReadBytes} bytes returned {count}.");
+            return count is >= 0 and <= ReadBytes
+                ? count
+                : throw new IOException($"The connection's stream returned the invalid count {count} for a read of {ReadBytes} bytes.");
         }
         catch (Exception e)
         {

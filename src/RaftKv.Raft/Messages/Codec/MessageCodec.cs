@@ -42,7 +42,7 @@ public static class MessageCodec
         writer.Number(message.Incarnation);
         MessageBody.Write(message, ref writer);
         if (writer.Written != length)
-            throw new UnreachableException("A message was measured wrongly.");
+            throw new UnreachableException("The encoded size of a message differs from its calculated size.");
         destination.Advance(length);
     }
 

@@ -29,7 +29,7 @@ internal sealed class StoreCheck(TreeStore store, Action<StoreProgress>? progres
             for (uint page = store.File.FirstPage; page < free.PageCount && checker.Defects.Count < TreeChecker.DefectsMax; page++)
             {
                 if (free[page] == checker.Reached[page])
-                    checker.Report(free[page] ? $"page {page} is free and used" : $"page {page} is neither used nor free");
+                    checker.Report(free[page] ? $"page {page} is both free and in use" : $"page {page} is neither used nor free");
             }
             progress?.Invoke(new StoreProgress(reached, used));
             return new CheckReport(checker.Defects, reached, free.Count, pages);

@@ -39,7 +39,7 @@ internal sealed class BlockReader(long offset)
         int plainLength = BinaryPrimitives.ReadInt32LittleEndian(header[4..]);
         uint checksum = BinaryPrimitives.ReadUInt32LittleEndian(header[8..]);
         if (!IsHeader(header, Offset))
-            throw new InvalidDataException("the header of a block does not have its checksum");
+            throw new InvalidDataException("the checksum of a block header does not match");
         bool isCompressed = storedLength < plainLength;
         if (storedLength <= 0 || storedLength > plainLength || plainLength > (isCompressed ? BlockWriter.CompressedBytesMax : PlainBytesMax))
             throw new InvalidDataException($"a block of {storedLength} bytes claims to hold {plainLength} bytes");
@@ -47,7 +47,7 @@ internal sealed class BlockReader(long offset)
             return false;
         ReadOnlyMemory<byte> stored = _arrived.WrittenMemory[BlockWriter.HeaderBytes..];
         if (Crc32C.Compute(stored.Span) != checksum)
-            throw new InvalidDataException("a block does not have its checksum");
+            throw new InvalidDataException("the checksum of a block does not match");
         if (isCompressed && !Lz4BlockCodec.Instance.TryDecompress(stored.Span, Scratch.Reserve(ref _plain, plainLength).AsSpan(0, plainLength)))
             throw new InvalidDataException("a block cannot be decompressed");
         plain = isCompressed ? _plain.AsMemory(0, plainLength) : stored;

@@ -55,7 +55,7 @@ internal sealed class DumpHeader(int pageSizeBytes, long[] marks)
         for (int i = 0; i < MarkCount; i++)
             marks[i] = BinaryPrimitives.ReadInt64LittleEndian(bytes[(sizeof(int) + i * sizeof(long))..]);
         if (marks[MetaPage.VersionMark] is (< 0 or > MetaPage.VersionMax) and var version)
-            throw new InvalidDataException($"the store has format version {version}; this library knows versions up to {MetaPage.VersionMax}");
+            throw new InvalidDataException($"the store has format version {version}; this library supports versions up to {MetaPage.VersionMax}");
         return new DumpHeader(pageSize, marks);
     }
 }

@@ -126,7 +126,7 @@ internal readonly ref struct VersionRecord
                 return (long)number;
             }
         }
-        throw new InvariantViolationException("a number in a record ends within ten bytes");
+        throw new InvariantViolationException("a varint in a record must not be longer than ten bytes");
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]

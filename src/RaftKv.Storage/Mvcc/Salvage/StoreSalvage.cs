@@ -130,7 +130,7 @@ public static class StoreSalvage
     {
         List<MetaPage> metas = ReadMetas(file, unusable);
         if (metas.Count == 0)
-            throw new StorageCorruptException(file.Name, 0, "neither of the two metas is valid");
+            throw new StorageCorruptException(file.Name, 0, "both meta pages are invalid");
         var newer = new List<StoreSalvageLoss>();
         foreach (MetaPage meta in metas.OrderByDescending(meta => meta.Sequence))
         {
@@ -160,7 +160,7 @@ public static class StoreSalvage
             if (MetaPage.TryRead(bytes, file.Name, offset) is { } meta && meta.Sequence % 2 == slot)
                 metas.Add(meta);
             else
-                unusable.Add(Checkpoint(file, offset, 0, reason ?? "the meta is not valid"));
+                unusable.Add(Checkpoint(file, offset, 0, reason ?? "the meta page is invalid"));
         }
         // A new file has written only one of its two meta slots, so the other slot is not a loss.
         if (isUnwritten && metas is [{ Sequence: 1 }])

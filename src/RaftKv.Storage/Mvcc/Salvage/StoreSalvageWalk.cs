@@ -156,7 +156,7 @@ internal sealed unsafe class StoreSalvageWalk(PageFile file, List<StoreSalvageLo
             var page = new NodePage(at);
             reason = page.Validate(pointer.Page, bytes.Length) ?? "";
             if (reason.Length == 0 && level >= 0 && page.Level != level)
-                reason = $"page {pointer.Page} stands at level {page.Level} where {level} belongs";
+                reason = $"page {pointer.Page} has tree level {page.Level}, but level {level} was expected";
         }
         return reason.Length == 0 ? bytes : null;
     }

@@ -104,7 +104,7 @@ internal sealed class MetaPage
         if (version is < VersionMin or > VersionMax)
         {
             throw new StorageCorruptException(file, offset,
-                $"the file has format version {version}; this library knows versions {VersionMin} to {VersionMax}");
+                $"the file has format version {version}; this library supports versions {VersionMin} to {VersionMax}");
         }
         var trees = new TreeRoot[RootCount];
         for (int i = 0; i < RootCount; i++)

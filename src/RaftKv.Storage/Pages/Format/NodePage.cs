@@ -358,7 +358,7 @@ internal readonly unsafe struct NodePage(byte* at)
     public string? Validate(uint number, int pageSizeBytes)
     {
         if (Number != number)
-            return $"page {number} says it is page {Number}";
+            return $"page {number} has the page number {Number} in its header";
         if (Kind is not (PageKind.Leaf or PageKind.Branch) || IsLeaf != (Level == 0))
             return $"page {number} is not a tree node";
         int slotsEnd = HeaderBytes + Count * SlotBytes;
@@ -368,9 +368,9 @@ internal readonly unsafe struct NodePage(byte* at)
         {
             int cell = CellOffset(i);
             if (cell < slotsEnd || cell + CellHeaderBytes > pageSizeBytes || cell + CellLength(i) > pageSizeBytes)
-                return $"page {number} has a cell outside of it at slot {i}";
+                return $"page {number} has an out-of-bounds cell at slot {i}";
             if (IsLong(i) && (RestLength(i) < LongRestBytesMin || KeyRun(i).Length is < 1 or > RunReference.KeyBytesMax))
-                return $"page {number} has a long key at slot {i} whose length cannot be";
+                return $"page {number} has a long key at slot {i} with an invalid length";
             if (IsLeaf && (ValueInfo(i) & RunFlag) != 0 && (Value(i).Length < RunReference.Bytes || !Reference(i).IsValid(pageSizeBytes)))
                 return $"page {number} has an invalid reference to a value at slot {i}";
         }

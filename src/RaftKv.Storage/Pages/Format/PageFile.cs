@@ -153,7 +153,8 @@ internal sealed unsafe class PageFile(IStorageFile file, int pageSizeBytes) : ID
     public StorageCorruptException Corrupt(uint page, string what) => Record(new StorageCorruptException(file.Name, OffsetOf(page), what));
 
     /// <inheritdoc cref="Corrupt"/>
-    public StorageCorruptException WrongChecksum(uint page) => Corrupt(page, $"page {page} does not have the checksum its pointer carries");
+    public StorageCorruptException WrongChecksum(uint page) =>
+        Corrupt(page, $"the checksum of page {page} does not match the checksum in its pointer");
 
     public void Dispose() => file.Dispose();
 

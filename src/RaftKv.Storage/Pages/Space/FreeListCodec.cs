@@ -55,7 +55,7 @@ internal static class FreeListCodec
         if (meta.FreeList.IsNone)
             return new PageBitmap(meta.PageCount);
         byte[] list = ReadChain(file, meta.FreeList, meta.PageCount, pages);
-        return TryDecode(list, meta.PageCount) ?? throw file.Corrupt(meta.FreeList.Page, "the free list does not describe the file");
+        return TryDecode(list, meta.PageCount) ?? throw file.Corrupt(meta.FreeList.Page, "the free list is inconsistent with the file");
     }
 
     /// <summary>Writes the chain into <paramref name="pages"/>, and returns the pointer to its head, or none if the chain is empty.</summary>
@@ -94,7 +94,7 @@ internal static class FreeListCodec
         while (!head.IsNone)
         {
             if (head.Page >= pageCount || pages.Count >= pageCount)
-                throw file.Corrupt(head.Page, "the free list leads out of the file");
+                throw file.Corrupt(head.Page, "the free list points outside the file");
             file.Read(head.Page, head.Checksum, page);
             int length = BinaryPrimitives.ReadInt32LittleEndian(page.AsSpan(16));
             if (page[4] != Kind || BinaryPrimitives.ReadUInt32LittleEndian(page) != head.Page

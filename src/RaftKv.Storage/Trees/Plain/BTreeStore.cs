@@ -93,9 +93,9 @@ public sealed class BTreeStore : IDisposable
     internal static void CheckLimits(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         if (key.Length > KeyBytesMax)
-            throw new ArgumentException($"A key has at most {KeyBytesMax} bytes, this one has {key.Length}.", nameof(key));
+            throw new ArgumentException($"The key has {key.Length} bytes, but the limit is {KeyBytesMax} bytes.", nameof(key));
         if (value.Length > ValueBytesMax)
-            throw new ArgumentException($"A value has at most {ValueBytesMax} bytes, this one has {value.Length}.", nameof(value));
+            throw new ArgumentException($"The value has {value.Length} bytes, but the limit is {ValueBytesMax} bytes.", nameof(value));
     }
 
     /// <summary>Closes the store without a checkpoint. Commits after the last checkpoint are lost.</summary>

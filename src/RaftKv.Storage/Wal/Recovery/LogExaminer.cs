@@ -90,7 +90,7 @@ internal sealed class LogExaminer : IDisposable
         if (Scans[^1].IsSealed)
             ReadSuccessor(latest + 1);
         if (Scans[^1].EndsUnread)
-            throw new StorageCorruptException(Segments[^1].Name, Scans[^1].End, "the device cannot read the place where the log ends");
+            throw new StorageCorruptException(Segments[^1].Name, Scans[^1].End, "the device cannot read the end of the log");
     }
 
     private void ReadSegment(long sequence, bool isLast)
@@ -123,7 +123,7 @@ internal sealed class LogExaminer : IDisposable
         if (isLast || scan.IsSealed)
             return;
         long rest = candidate.Header.FileBytes - scan.End;
-        _replay.Damage.Add(WalDamageKind.Records, name, scan.End, rest, "the segment breaks off, although a later one is in use", false);
+        _replay.Damage.Add(WalDamageKind.Records, name, scan.End, rest, "the segment is truncated, although a later segment is in use", false);
     }
 
     private void BeginToRead(long sequence)
@@ -146,7 +146,7 @@ internal sealed class LogExaminer : IDisposable
     {
         string name = SegmentHeader.FileName(sequence);
         if (!_candidates.TryGetValue(sequence, out SegmentCandidate? candidate))
-            throw new StorageCorruptException(name, 0, "the segment is missing, although the one before says that the log goes on in it");
+            throw new StorageCorruptException(name, 0, "the segment is missing, although the previous segment refers to it");
         if (candidate.Flaw is { } flaw)
             throw new StorageCorruptException(name, flaw.Offset, flaw.What);
         Segments.Add(new Segment(candidate.Header, candidate.File));
@@ -165,7 +165,7 @@ internal sealed class LogExaminer : IDisposable
             first ??= candidate;
             if (candidate.Header.Identity == first.Header.Identity)
                 continue;
-            const string what = "the segment belongs to another log than the ones before";
+            const string what = "the segment belongs to a different log than the previous segments";
             throw new WalFormatException(new WalDamage(WalDamageKind.ForeignSegment, candidate.File.Name, 0, 0, what, [], false));
         }
     }

@@ -44,7 +44,7 @@ internal sealed class LogReplay
         long bytes = range.EndOffset - range.Offset;
         if (range.Known is not { } header)
         {
-            string what = bytes == 0 ? "records are missing here" : $"{bytes} bytes are not the records that were written here";
+            string what = bytes == 0 ? "records are missing here" : $"{bytes} bytes at this offset are not valid log records";
             Damage.Add(WalDamageKind.Records, segment.Name, range.Offset, bytes, what, lossIsKnown: false);
             _unknownRanges++;
             return;

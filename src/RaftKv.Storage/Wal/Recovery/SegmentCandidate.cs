@@ -112,7 +112,7 @@ internal sealed class SegmentCandidate : IDisposable
         if (version != SegmentHeader.Version)
             Blame(WalDamageKind.NewerFormat, 0, $"the segment has format version {version}; the latest known is {SegmentHeader.Version}");
         else if (header.Sequence != Sequence)
-            Blame(WalDamageKind.UnreadableSegment, 0, $"the segment says it is number {header.Sequence}, its name says {Sequence}");
+            Blame(WalDamageKind.UnreadableSegment, 0, $"the segment has the number {header.Sequence} in its header, but {Sequence} in its file name");
         else if (File.Length < header.FileBytes)
             Blame(WalDamageKind.UnreadableSegment, File.Length, $"the file was truncated: it had {header.FileBytes} bytes");
     }

@@ -31,7 +31,7 @@ internal sealed class StoredGroup(long first, ReadOnlyMemory<byte> state)
     {
         bool isEmpty = Last < First;
         if (index < First || (index > Last + 1 && !isEmpty))
-            throw new ArgumentException($"Entry {index} does not fit a log that has the entries {First} to {Last}.", nameof(index));
+            throw new ArgumentException($"Entry {index} is out of range for a log that has the entries {First} to {Last}.", nameof(index));
         if (isEmpty)
             First = index;
         while (_runs.Count > 0 && _runs[^1].FirstIndex >= index)

@@ -178,7 +178,7 @@ internal sealed class StoredLog : ILogBackend
         if (first >= found.First && last <= found.Last && first <= last)
             return found;
         throw new ArgumentOutOfRangeException(
-            nameof(first), $"Group {group} has entries {found.First} to {found.Last}; {first} to {last} were asked for.");
+            nameof(first), $"Group {group} has entries {found.First} to {found.Last}, but entries {first} to {last} were requested.");
     }
 
     // Computes the groups' state after a batch. An invalid batch is rejected here, before the store is changed.

@@ -58,7 +58,7 @@ internal sealed class LogWriter : IDisposable
         }
         catch
         {
-            _failure ??= new StorageFailedException("The log stopped at a broken invariant.");
+            _failure ??= new StorageFailedException("The log has stopped, because an internal invariant was violated.");
             foreach (AppendRequest request in requests)
                 request.Error = _failure;
             throw;
@@ -89,7 +89,7 @@ internal sealed class LogWriter : IDisposable
     private void ThrowIfFailed()
     {
         if (_failure is not null)
-            throw new StorageFailedException("The log accepts nothing further after an earlier failure; reopen it.", _failure);
+            throw new StorageFailedException("The log rejects all writes after an earlier failure; reopen it.", _failure);
     }
 
     // The originals need no pins, because only a write frees segments.

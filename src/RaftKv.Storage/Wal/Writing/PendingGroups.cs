@@ -23,7 +23,7 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
             {
                 RecordType.Entry => group.Refuse(header.Group, header.Index),
                 RecordType.Repair when header.Index < group.First || header.Index > group.Last =>
-                    $"Entry {header.Index} of group {header.Group} is not there to repair: it has {group.First} to {group.Last}.",
+                    $"Entry {header.Index} of group {header.Group} cannot be repaired: the log has only entries {group.First} to {group.Last}.",
                 _ => null,
             };
             if (refusal is not null)
@@ -70,7 +70,7 @@ internal sealed class PendingGroups(SortedDictionary<long, GroupLog> groups)
         public string? Refuse(long number, long index)
         {
             if (index < First)
-                return $"Entry {index} of group {number} is released: its log begins at {First}.";
+                return $"Entry {index} of group {number} was already released: the group's log begins at {First}.";
             return index > Last + 1 && Last >= First ? $"Entry {index} of group {number} leaves a gap: its log ends at {Last}." : null;
         }
 

@@ -54,7 +54,10 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
     void ISnapshotSink.ReadBack(long offset, Span<byte> destination)
     {
         if (offset + destination.Length > _held.Bytes)
-            throw new TransportFaultException($"Bytes to {offset + destination.Length} were read back, but {_held.Bytes} are held.");
+        {
+            throw new TransportFaultException(
+                $"The transport read back the snapshot up to offset {offset + destination.Length}, but the sink has only {_held.Bytes} bytes.");
+        }
         PatternSnapshotSource.Fill(_held.Id, offset, destination);
     }
 
@@ -66,7 +69,10 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
             RequireGoingOn();
             bool isNext = offset == 0 || (description.Id == _held.Id && offset <= _held.Bytes);
             if (!isNext)
-                throw new TransportFaultException($"State {description.Id} begins at {offset}, but {_held} is held.");
+            {
+                throw new TransportFaultException(
+                    $"The transfer of snapshot {description.Id} resumed at offset {offset}, which does not match the sink's progress ({_held}).");
+            }
             _description = description;
             _held = new SnapshotHolding(description.Id, offset);
             _begins.Add(offset);
@@ -80,13 +86,16 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
         {
             RequireGoingOn();
             if (_description is null || offset != _held.Bytes || bytes.IsEmpty)
-                throw new TransportFaultException($"{bytes.Length} bytes at {offset} came, but {_held} is held.");
+            {
+                throw new TransportFaultException(
+                    $"The transport delivered {bytes.Length} bytes at offset {offset}, which does not match the sink's progress ({_held}).");
+            }
             if (_expected.Length < bytes.Length)
                 _expected = new byte[bytes.Length];
             Span<byte> expected = _expected.AsSpan(0, bytes.Length);
             PatternSnapshotSource.Fill(_held.Id, offset, expected);
             if (!bytes.SequenceEqual(expected))
-                throw new TransportFaultException($"Wrong bytes came at {offset}.");
+                throw new TransportFaultException($"The transport delivered incorrect snapshot bytes at offset {offset}.");
             _held = _held with { Bytes = _held.Bytes + bytes.Length };
         }
     }
@@ -98,12 +107,12 @@ public sealed class PatternSnapshotSink(SnapshotHolding? held = null) : ISnapsho
     private void RequireGoingOn()
     {
         if (_ended.Task.IsCompleted)
-            throw new TransportFaultException("Something came after the end.");
+            throw new TransportFaultException("The transport called the snapshot sink after the fetch had ended.");
     }
 
     private void End(string? reason)
     {
         if (!_ended.TrySetResult(reason))
-            throw new TransportFaultException("The fetch ended twice.");
+            throw new TransportFaultException("The transport reported the end of a snapshot fetch twice.");
     }
 }

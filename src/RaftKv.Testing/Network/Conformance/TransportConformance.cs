@@ -93,7 +93,7 @@ public sealed class TransportConformance
         await ReachesAsync(One, Three).ConfigureAwait(false);
         await ReachesAsync(Three, One).ConfigureAwait(false);
         foreach ((NodeId member, TransportRecorder received) in _received)
-            Require(received.Messages.All(message => message.To == member), $"member {member} hears only what is for it");
+            Require(received.Messages.All(message => message.To == member), $"member {member} receives only messages addressed to it");
     }
 
     private async Task Strangers()
@@ -102,7 +102,7 @@ public sealed class TransportConformance
         Send(Beat(One, new NodeId(9), 1));
         Send(Beat(One, One, 1));
         await ReachesAsync(One, Two).ConfigureAwait(false);
-        Require(_received[One].Messages.IsEmpty, "what is sent to oneself is dropped");
+        Require(_received[One].Messages.IsEmpty, "a message that a member sends to itself is dropped");
     }
 
     private async Task Threads()
@@ -153,7 +153,7 @@ public sealed class TransportConformance
                 _transports[One].SendMembers(Two, notice);
                 _transports[One].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Three].Notices.IsEmpty, "nobody else hears of it");
+        Require(_received[Three].Notices.IsEmpty, "no other member receives the notice");
     }
 
     private async Task Repairs()
@@ -174,7 +174,7 @@ public sealed class TransportConformance
                 _transports[One].SendRepair(Two, new RepairWait(Group));
                 _transports[One].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Three].Repairs.IsEmpty, "nobody else hears of it");
+        Require(_received[Three].Repairs.IsEmpty, "no other member receives the notice");
     }
 
     private async Task Datagrams()
@@ -190,7 +190,7 @@ public sealed class TransportConformance
                 _transports[One].SendDatagram(Two, Group, datagram);
                 _transports[One].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Three].Datagrams.IsEmpty, "nobody else gets it");
+        Require(_received[Three].Datagrams.IsEmpty, "no other member receives the datagram");
     }
 
     private async Task Attestations()
@@ -210,7 +210,7 @@ public sealed class TransportConformance
                 _transports[One].SendAttestation(Two, new VerdictNotice(Group, position, digest));
                 _transports[One].Flush();
             }).ConfigureAwait(false);
-        Require(_received[Three].Attestations.IsEmpty, "nobody else hears of it");
+        Require(_received[Three].Attestations.IsEmpty, "no other member receives the notice");
     }
 
     private async Task Dead()
@@ -221,7 +221,7 @@ public sealed class TransportConformance
         byte[] payload = new byte[100_000];
         for (int i = 0; i < 2000; i++)
             Send(Append(One, Three, payload));
-        await UntilAsync(() => _received[One].Unreachable > 0, "the loss is reported").ConfigureAwait(false);
+        await UntilAsync(() => _received[One].Unreachable > 0, "the peer is reported as unreachable").ConfigureAwait(false);
         await ReachesAsync(One, Two).ConfigureAwait(false);
     }
 
@@ -230,7 +230,8 @@ public sealed class TransportConformance
         await StartAllAsync().ConfigureAwait(false);
         await ReachesAsync(One, Two).ConfigureAwait(false);
         await StopAsync(Two).ConfigureAwait(false);
-        await UntilAsync(() => _received[One].Unreachable > 0, "the loss is reported", () => Send(Beat(One, Two, 1))).ConfigureAwait(false);
+        await UntilAsync(
+            () => _received[One].Unreachable > 0, "the peer is reported as unreachable", () => Send(Beat(One, Two, 1))).ConfigureAwait(false);
         await StartAsync(Two).ConfigureAwait(false);
         await ReachesAsync(One, Two).ConfigureAwait(false);
         await ReachesAsync(Two, One).ConfigureAwait(false);
@@ -257,7 +258,7 @@ public sealed class TransportConformance
         _transports[One].UpdatePeers(Peers(One, Three));
         Send(Beat(One, Two, 4000));
         await ReachesAsync(One, Three).ConfigureAwait(false);
-        Require(!_received[Two].Messages.OfType<Heartbeat>().Any(beat => beat.Round == 4000), "a removed peer hears nothing");
+        Require(!_received[Two].Messages.OfType<Heartbeat>().Any(beat => beat.Round == 4000), "a removed peer receives no messages");
         _transports[One].UpdatePeers(Peers(One, Two, Three));
         await ReachesAsync(One, Two).ConfigureAwait(false);
         await ReachesAsync(Two, One).ConfigureAwait(false);
@@ -269,13 +270,15 @@ public sealed class TransportConformance
         await ReachesAsync(One, Two).ConfigureAwait(false);
         int lost = _received[One].Unreachable;
         _transports[Two].UpdatePeers(Peers(Two, Three));
-        await UntilAsync(() => _received[One].Unreachable > lost, "the sender hears of it", () => Send(Beat(One, Two, 1)))
+        await UntilAsync(
+            () => _received[One].Unreachable > lost, "the sender is notified that the peer is unreachable", () => Send(Beat(One, Two, 1)))
             .ConfigureAwait(false);
         // Use a new round number, because earlier messages may still be in flight.
         for (int i = 0; i < 10; i++)
             Send(Beat(One, Two, 4001));
         await ReachesAsync(One, Three).ConfigureAwait(false);
-        Require(!_received[Two].Messages.OfType<Heartbeat>().Any(beat => beat.Round == 4001), "a member that is no peer is not heard");
+        Require(
+            !_received[Two].Messages.OfType<Heartbeat>().Any(beat => beat.Round == 4001), "messages from a member that is not a peer are dropped");
         await ReachesAsync(Three, Two).ConfigureAwait(false);
     }
 
@@ -287,8 +290,9 @@ public sealed class TransportConformance
             await StartAllAsync(source).ConfigureAwait(false);
             PatternSnapshotSink sink = Fetch(Group);
             await EndsAsync(sink, null).ConfigureAwait(false);
-            Require(sink.Holding.Bytes == length && sink.Description!.Position == Position(10), "all of it came, and its position");
-            await UntilAsync(() => source.Open == 0, "the state is closed").ConfigureAwait(false);
+            Require(
+                sink.Holding.Bytes == length && sink.Description!.Position == Position(10), "the whole snapshot and its log position are received");
+            await UntilAsync(() => source.Open == 0, "the snapshot is closed").ConfigureAwait(false);
             foreach (NodeId member in _transports.Keys.ToList())
                 await StopAsync(member).ConfigureAwait(false);
         }
@@ -312,8 +316,8 @@ public sealed class TransportConformance
         PatternSnapshotSink second = new(first.Holding);
         Fetch(Group, second);
         await EndsAsync(second, null).ConfigureAwait(false);
-        Require(second.Begins is [> 1_000_000], "it does not begin anew");
-        Require(source.Opened == 1, "the state was kept open");
+        Require(second.Begins is [> 1_000_000], "the transfer resumes instead of restarting");
+        Require(source.Opened == 1, "the snapshot was kept open");
     }
 
     private async Task Returns()
@@ -331,7 +335,7 @@ public sealed class TransportConformance
         };
         Fetch(Group, sink);
         if (!await half.WaitAsync(Patience).ConfigureAwait(false))
-            throw new TransportFaultException("Nothing came.");
+            throw new TransportFaultException("Timed out waiting for the first megabyte of the snapshot.");
         Task stopping = StopAsync(Two);
         goOn.Release(int.MaxValue / 2);
         await stopping.ConfigureAwait(false);
@@ -356,7 +360,7 @@ public sealed class TransportConformance
         source.Reading = offset => _ = offset > 0 ? throw new IOException("bad sector") : offset;
         await StartAllAsync(source).ConfigureAwait(false);
         await EndsAsync(Fetch(Group), "bad sector").ConfigureAwait(false);
-        await UntilAsync(() => source.Open == 0, "the state is closed").ConfigureAwait(false);
+        await UntilAsync(() => source.Open == 0, "the snapshot is closed").ConfigureAwait(false);
     }
 
     private async Task Stopped()
@@ -364,10 +368,10 @@ public sealed class TransportConformance
         PatternSnapshotSource source = Source(long.MaxValue / 2);
         await StartAllAsync(source).ConfigureAwait(false);
         PatternSnapshotSink first = Fetch(Group);
-        await UntilAsync(() => first.Begins.Count > 0, "the first is under way").ConfigureAwait(false);
+        await UntilAsync(() => first.Begins.Count > 0, "the first fetch has started").ConfigureAwait(false);
         PatternSnapshotSink second = Fetch(Group);
         await EndsAsync(first, "").ConfigureAwait(false);
-        await UntilAsync(() => second.Begins.Count > 0, "the second is under way").ConfigureAwait(false);
+        await UntilAsync(() => second.Begins.Count > 0, "the second fetch has started").ConfigureAwait(false);
         _transports[One].StopFetching(Group);
         await EndsAsync(second, "").ConfigureAwait(false);
         PatternSnapshotSink third = Fetch(Group);
@@ -468,6 +472,6 @@ public sealed class TransportConformance
         long round = 5000 + _received[to].Messages.Count;
         await UntilAsync(
             () => _received[to].Messages.OfType<Heartbeat>().Any(beat => beat.From == from && beat.Round == round),
-            $"member {to} hears member {from}", () => Send(Beat(from, to, round))).ConfigureAwait(false);
+            $"member {to} receives a message from member {from}", () => Send(Beat(from, to, round))).ConfigureAwait(false);
     }
 }

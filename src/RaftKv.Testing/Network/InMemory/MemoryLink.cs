@@ -19,7 +19,7 @@ internal sealed class MemoryLink(MemoryNetwork network, MemoryTransport from, No
         ArrayBufferWriter<byte> wire = new();
         MessageCodec.Write(message, wire);
         if (MessageCodec.TryRead(wire.WrittenSpan, out Message? read) != OperationStatus.Done)
-            throw new TransportFaultException("A message that was written could not be read back.");
+            throw new TransportFaultException("An encoded message could not be decoded.");
         bool isQueued = _queue.Writer.TryWrite((member, stopping) => member.Receiver.ReceiveAsync([read!], stopping));
         if (!isQueued)
             from.Receiver.PeerUnreachable(to);

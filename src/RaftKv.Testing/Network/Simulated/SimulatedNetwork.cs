@@ -312,7 +312,7 @@ public sealed class SimulatedNetwork
     private void Deliver(InFlightMessage parcel)
     {
         if (MessageCodec.TryRead(parcel.Bytes, out Message? message) != OperationStatus.Done)
-            throw new SimulationException("A message that was written could not be read back.");
+            throw new SimulationException("An encoded message could not be decoded.");
         _member(message!.To).Receive(message);
     }
 }

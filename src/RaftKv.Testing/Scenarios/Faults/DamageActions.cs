@@ -186,7 +186,10 @@ internal sealed class DamageActions(SimulatedCluster cluster, FaultAtlas atlas)
             node.Wipe(waits: atlas.HasChanged);
         }
         else if (ticks == 0)
-            throw new SimulationException($"Member {node.Id} works on with an older copy of its disk although leader {leader.Id} knows.");
+        {
+            throw new SimulationException(
+                $"Member {node.Id} keeps running with an older copy of its disk, although leader {leader.Id} has detected the rollback.");
+        }
         else
             Await(node, acknowledged, leader, term, ticks - 1);
     }

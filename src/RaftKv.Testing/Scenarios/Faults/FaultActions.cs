@@ -156,7 +156,7 @@ internal sealed class FaultActions
             case (_, [> 0 and var absent, ..]) when absent > _cluster.Options.Members:
                 break;
             default:
-                throw new FormatException($"'{words}' is no fault of a cluster of {_cluster.Options.Members}.");
+                throw new FormatException($"'{words}' is not a valid fault for a cluster of {_cluster.Options.Members} members.");
         }
     }
 
@@ -254,7 +254,7 @@ internal sealed class FaultActions
                 break;
             default:
                 if (!_damage.TryDo(verb, node, disk) && !_membership.TryDo(verb, node.Id))
-                    throw new FormatException($"'{verb} {node.Id}' is no fault.");
+                    throw new FormatException($"'{verb} {node.Id}' is not a valid fault.");
                 break;
         }
     }
@@ -296,7 +296,7 @@ internal sealed class FaultActions
             default:
                 if (_damage.TryDo(verb, node, disk, number))
                     break;
-                throw new FormatException($"'{verb} {node.Id} {number}' is no fault.");
+                throw new FormatException($"'{verb} {node.Id} {number}' is not a valid fault.");
         }
     }
 
@@ -354,7 +354,7 @@ internal sealed class FaultActions
             _cluster.Note(node.Id, $"cannot start: {refused.Message}");
         }
         if (node.StartFailure is { } failure && !IsExcused(node, failure))
-            throw new SimulationException($"Member {node.Id} cannot start although its disk did as it should: {failure.Message}", failure);
+            throw new SimulationException($"Member {node.Id} cannot start although no disk fault was injected: {failure.Message}", failure);
     }
 
     // Returns a disk's fault plan, and creates the plans for new members.

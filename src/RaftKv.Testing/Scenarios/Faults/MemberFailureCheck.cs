@@ -21,14 +21,17 @@ internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas at
     private void Refused(SimulatedNode node, NodeId from, StorageException reason)
     {
         if (reason is StorageCorruptException && !faults.IsExcused(node, reason) && !faults.IsExcused(cluster.Node(from), reason))
-            throw new SimulationException($"Member {node.Id} cannot take the state of member {from}: {reason.Message}", reason);
+            throw new SimulationException($"Member {node.Id} cannot install the snapshot from member {from}: {reason.Message}", reason);
     }
 
     // Checks that a store is found corrupt only after injected damage. Otherwise a rebuild from the other members could hide a bug in the store.
     private void SetAside(SimulatedNode node, StorageCorruptException damage)
     {
         if (!faults.IsExcused(node, damage))
-            throw new SimulationException($"Member {node.Id} cannot open its machine's files although its disk did as it should: {damage.Message}");
+        {
+            throw new SimulationException(
+                $"Member {node.Id} cannot open its state machine's files although no disk fault was injected: {damage.Message}");
+        }
     }
 
     private void Judge(SimulatedNode node, StateVerdict verdict)
@@ -42,12 +45,13 @@ internal sealed class MemberFailureCheck(SimulatedCluster cluster, FaultAtlas at
                 atlas.Replaced(node.Id);
                 break;
             case StateVerdict.Diverged when !atlas.IsDamaged(node.Id):
-                throw new SimulationException($"Member {node.Id} was told that its state differs, but nothing has happened to it.");
+                throw new SimulationException(
+                    $"Member {node.Id} was told that its state differs from the majority's, but no fault has changed that state.");
             case StateVerdict.Damaged when !atlas.IsDamaged(node.Id):
                 throw new SimulationException($"Member {node.Id} has found damage in its state, but no fault has damaged it.");
             case StateVerdict.Disputed when !atlas.MayBeDisputed:
-                throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} does not know whose state is right, "
-                    + $"but a majority's is; not {atlas.Words}.");
+                throw new SimulationException($"Leader {node.Id} of {node.Driver!.Status.Configuration} cannot determine the correct state, "
+                    + $"although a majority has it. Damaged members: {atlas.Words}.");
             default:
                 break;
         }

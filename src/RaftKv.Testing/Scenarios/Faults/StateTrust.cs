@@ -31,6 +31,6 @@ internal sealed class StateTrust
     public void Answered()
     {
         if (_isIsolated && _node.IsIsolated && _node.Boot == _boot)
-            throw new SimulationException($"Member {_node.Id} answers although it knows that its state is not the majority's.");
+            throw new SimulationException($"Member {_node.Id} served a request after it learned that its state differs from the majority's.");
     }
 }

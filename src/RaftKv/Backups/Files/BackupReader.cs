@@ -117,7 +117,7 @@ internal sealed class BackupReader
     private void NoteKey(BackupName name, long keyId)
     {
         if (keyId == 0 && Keys.Current is not null && !_hasReadPlainFile)
-            Reporter?.Warn($"{name} is not encrypted, so the key does not prove that it is authentic.");
+            Reporter?.Warn($"{name} is not encrypted, so its authenticity cannot be verified with the encryption key.");
         (LastKeyId, _hasReadPlainFile) = (keyId, _hasReadPlainFile || keyId == 0);
     }
 

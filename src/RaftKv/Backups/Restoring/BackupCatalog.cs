@@ -44,8 +44,8 @@ internal sealed class BackupCatalog(BackupReader place)
             }
             if (plans.Length > 0 && history != line[0] && options.Revision > _listing.SharedRevision(history))
             {
-                throw Refusal($"Revision {options.Revision} exists only in the abandoned history {BackupName.Describe(history.Id)}, and may mean "
-                    + $"another write in its successor {BackupName.Describe(line[0].Id)}. To restore it, name the abandoned history.");
+                throw Refusal($"Revision {options.Revision} exists only in the abandoned history {BackupName.Describe(history.Id)}, and may refer to "
+                    + $"a different write in its successor {BackupName.Describe(line[0].Id)}. To restore it, specify the abandoned history.");
             }
             if (plans.FirstOrDefault(static plan => plan.Fulls.Any()) is { } plan)
                 return RequireOneBranch(plan);
@@ -116,7 +116,7 @@ internal sealed class BackupCatalog(BackupReader place)
             if (ChangeEntries.Conflict(place.Read(own), place.Read(rival), Math.Max(own.From, rival.From), Math.Min(own.Revision, rival.Revision)))
             {
                 throw Refusal($"{own} and {rival} in {place} hold different writes for the same revisions, because a data directory was put back "
-                    + "from a copy or cloned. Move the unwanted file, and the files of changes that follow it, to another place.");
+                    + "from a copy or cloned. Move the unwanted file, and the change files that follow it, out of the backup target.");
             }
         }
         return plan;

@@ -101,7 +101,7 @@ internal sealed class BootstrapRestore(
                 return;
             if (options.Restore is not { } restore)
                 throw BackupCatalog.Refusal(
-                    "The cluster is half restored. Set Restore to its previous value, or restart all members with empty directories.");
+                    "The cluster is only partially restored. Set Restore to its previous value, or restart all members with empty directories.");
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
                 await SendAsync(restore, progress).InPlace();
             else if (!options.ActivatesFormats)
@@ -253,7 +253,7 @@ internal sealed class BootstrapRestore(
                 continue;
             }
             if (!IsPast(piece))
-                throw BackupCatalog.Refusal($"The store refuses the backup's bytes from {piece.Offset} on.");
+                throw BackupCatalog.Refusal($"The store rejected the backup data at offset {piece.Offset}.");
         }
     }
 
@@ -267,7 +267,7 @@ internal sealed class BootstrapRestore(
             return true;
         if (progress is null || (progress.Offset == piece.Offset && progress.Source.Span.SequenceEqual(piece.Source.Span)))
             return false;
-        throw new RaftKvException("Another leader restores the backup.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+        throw new RaftKvException("Another leader has taken over the restore.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
     }
 
     private void Tell(string step) => BackupLog.Restoring(StoreLog.Of(options), node.Status.NodeId, step);

@@ -61,7 +61,7 @@ internal sealed class ChangeReplay(MvccStore store, long revision, bool keepsHis
     private void Load(in BackupEntry version)
     {
         if (version.Revision < _batch.Revision)
-            throw new InvalidDataException($"its revision {version.Revision} comes after {_batch.Revision}");
+            throw new InvalidDataException($"its revisions are out of order: revision {version.Revision} follows revision {_batch.Revision}");
         _batch.Load(version.ToVersion());
         _batchVersions++;
     }

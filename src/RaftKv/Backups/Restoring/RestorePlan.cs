@@ -23,7 +23,7 @@ internal sealed record RestorePlan(BackupHistory History, BackupName Last, long 
     public string LastWithout(IReadOnlyCollection<BackupName> bad)
     {
         if (Earlier.Prepend(History.Without(bad)).Select(LastOf).FirstOrDefault(static file => file is not null) is not { } last)
-            return "No state before it can be restored.";
+            return "No earlier state can be restored.";
         string where = last.History == History.Id
             ? ""
             : $" To restore it, name the earlier history {BackupName.Describe(last.History)} (--history, or Restore:History).";

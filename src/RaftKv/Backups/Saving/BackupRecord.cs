@@ -73,5 +73,6 @@ internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreReco
             throw Deposed();
     }
 
-    private static RaftKvException Deposed() => new("Another leader saves the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
+    private static RaftKvException Deposed() =>
+        new("Another leader has taken over saving the backups.", WriteOutcome.NotApplied) { Error = RaftKvError.Busy };
 }

@@ -268,7 +268,7 @@ internal sealed class BackupWriter
         if (from == 0)
             return state;
         if (from < source.CompactedRevision)
-            throw new IOException($"Revision {from + 1} was compacted while the full backup began.");
+            throw new IOException($"Revision {from + 1} was compacted while the full backup was starting.");
         if (_hasSaved)
         {
             // A deposed leader must not save: it may have applied writes that its successor has not saved yet.

@@ -27,7 +27,7 @@ public sealed class Locks
         LockOptions how = Check(name, options);
         (WaitEntry? place, bool isOwn) = await WaitAsync(name, how, how.WaitTimeout, cancellationToken).InPlace();
         return place is null
-            ? throw HoldRules.TooLate($"The lock '{name}' was not free", how.WaitTimeout, isOwn)
+            ? throw HoldRules.TooLate($"The lock '{name}' could not be acquired", how.WaitTimeout, isOwn)
             : new LockHandle(place, name, how.Shared);
     }
 

@@ -19,7 +19,8 @@ internal static class StoreEnvironment
         {
             store = depth < DecoratorsMax
                 ? inner
-                : throw new InvalidOperationException($"{store.GetType()}.InnerStore leads back to a decorator. Return the store that it wraps.");
+                : throw new InvalidOperationException(
+                    $"{store.GetType()}.InnerStore forms a cycle of decorators. InnerStore must return the wrapped store.");
         }
         return store;
     }

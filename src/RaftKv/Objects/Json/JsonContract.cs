@@ -44,7 +44,10 @@ internal sealed class JsonContract<TState>
                 commands.Add(new JsonCommand(property.Name, Encoding.UTF8.GetBytes(property.Name), stored.GetTypeInfo(type)));
         }
         if (commands.Count == 0)
-            throw new ArgumentException($"{Context.Name} has no command for {typeof(TState).Name}: give it [JsonSerializable] for each one.");
+        {
+            throw new ArgumentException(
+                $"{Context.Name} has no command for {typeof(TState).Name}: add [JsonSerializable] to the context for each command type.");
+        }
         (Commands, CommandOfType) = ([.. commands], commands.DistinctBy(static one => one.Info.Type).ToDictionary(static one => one.Info.Type));
         JsonTypeInfo[] roots = [State, .. commands.Select(static command => command.Info)];
         JsonCoverage.Require(roots);

@@ -42,9 +42,9 @@ internal static class JsonCoverage
         ];
         if (lost.Length > 0)
         {
-            throw new ArgumentException($"JSON would not bring back {string.Join(", ", lost)}. "
-                + "Make each a public property with get and set, or mark it [JsonIgnore] if nothing is lost with it. "
-                + "Replace a tuple, or another type that you cannot change, with a record or a list.");
+            throw new ArgumentException($"A JSON round trip would lose {string.Join(", ", lost)}. Make each a public property with get and set, or "
+                + "mark it [JsonIgnore] if it does not need to be stored. Replace a tuple, or another type that you cannot change, "
+                + "with a record or a list.");
         }
     }
 
@@ -84,7 +84,7 @@ internal static class JsonCoverage
         {
             if (value.GetType() != info.Type)
             {
-                throw new NotSupportedException($"A {value.GetType().Name} would come back as a {info.Type.Name}: "
+                throw new NotSupportedException($"A {value.GetType().Name} would be deserialized as a {info.Type.Name}: "
                     + $"give {info.Type.Name} a [JsonDerivedType] with a discriminator for it.");
             }
             own?.Invoke(value);
@@ -94,7 +94,7 @@ internal static class JsonCoverage
     private static string? Risk(JsonTypeInfo info, string path)
     {
         if (info.Type == typeof(object))
-            return $"{path} is declared as object, which JSON brings back as a JsonElement. Declare the type that it holds.";
+            return $"{path} is declared as object, which JSON deserializes as a JsonElement. Declare the type that it holds.";
         if (info.Kind is not (JsonTypeInfoKind.Enumerable or JsonTypeInfoKind.Dictionary))
             return null;
         if (IsStack(info.Type))

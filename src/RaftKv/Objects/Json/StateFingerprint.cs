@@ -32,7 +32,7 @@ internal sealed class StateFingerprint
     /// <summary>Describes the collections whose comparers the copy has lost, with the fix. Returns null if there are none.</summary>
     public string? FindLostComparers(StateFingerprint copy) =>
         Paths(copy, static (own, other) => other is not null && !own.Comparers.IsSubsetOf(other.Comparers)) is { Length: > 0 } paths
-            ? $"JSON would not bring back the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
+            ? $"A JSON round trip would lose the comparer of {paths}. Derive a collection class whose constructor passes the comparer."
             : null;
 
     /// <summary>Describes the member in which the copy differs, with the fix. Returns null if the copy is identical.</summary>
@@ -42,21 +42,21 @@ internal sealed class StateFingerprint
             return null;
         if (Paths(copy, static (own, other) => own.IsShared && other?.IsShared != true) is { Length: > 0 } shared)
         {
-            return $"JSON would make two objects of one that is held twice, once in {shared}. "
-                + "Hold its id in one of the places, or make it an immutable record.";
+            return $"A JSON round trip would duplicate an object that is referenced twice, once in {shared}. "
+                + "Replace one reference with the object's ID, or make the object an immutable record.";
         }
         foreach ((PathNode own, PathNode other) in Changes(copy))
         {
             if (own.Types.Except(other.Types).FirstOrDefault() is { } lost && other.Types.Except(own.Types).Any())
             {
-                return $"{own.Path} holds a {JsonCoverage.NameOf(lost)}, which JSON would bring back as a "
+                return $"{own.Path} holds a {JsonCoverage.NameOf(lost)}, which JSON would deserialize as a "
                     + $"{JsonCoverage.NameOf(other.Types.Except(own.Types).First())}. Declare the member with the type that it holds.";
             }
         }
         PathNode deepest = Changes(copy)[^1].Own;
-        return FindLostComparers(copy) ?? $"JSON would bring back {deepest.Path} with another value. "
+        return FindLostComparers(copy) ?? $"A JSON round trip would change the value of {deepest.Path}. "
             + (deepest.Types.Any(JsonCoverage.IsStack)
-                ? "It reverses a stack: use a List<T>."
+                ? "JSON reverses a stack: use a List<T>."
                 : "Store the value in a public property with get and set of an ordinary class, and check any converter, setter or "
                     + "initializer that changes it. Mark a cache [JsonIgnore].");
     }

@@ -43,7 +43,7 @@ internal sealed class ObjectReplica<TState>
         (int latest, int target) = Versions();
         _reader = new ObjectReader(_host.Reader, keys);
         _warnings = new ObjectWarnings(_host.Logger, keys.Name);
-        _state = new ObjectState<TState>(codec, () => _warnings.Diverge("the same commands gave another state when they were applied again"));
+        _state = new ObjectState<TState>(codec, () => _warnings.Diverge("the same commands produced a different state when they were applied again"));
         Roster = new ReplicaRoster(hub, keys, codec.Schema, codec.SchemaBytes) { LatestVersion = latest };
         Sender = new CommandSender<TState>(_host, keys, Roster);
         Snapshots = new ObjectSnapshots<TState>(_host, keys, codec, _state, Roster, Sender, _warnings, wake);
@@ -51,7 +51,8 @@ internal sealed class ObjectReplica<TState>
         _outcomes = new CommandOutcomes(_host, keys, Roster, wake);
         _stall = new ObjectStall(_host, keys, Roster);
         if (codec.Risks is { } risks)
-            _warnings.Set(WarningKind.Serialization, $"The object '{keys.Name}' gets no snapshot that would change its state: {risks}");
+            _warnings.Set(WarningKind.Serialization,
+                $"No snapshot of the object '{keys.Name}' is stored, because serialization would change its state: {risks}");
     }
 
     public ReplicaRoster Roster { get; }

@@ -304,7 +304,7 @@ internal sealed class ObjectSnapshots<TState>(
     }
 
     private RaftKvException GivenUp(string reason) =>
-        new($"The snapshot of the object '{keys.Name}' was given up, because {reason}; try again.", WriteOutcome.NotApplied)
+        new($"The snapshot of the object '{keys.Name}' was abandoned, because {reason}; try again.", WriteOutcome.NotApplied)
         {
             Error = RaftKvError.Busy,
         };
@@ -343,7 +343,8 @@ internal sealed class ObjectSnapshots<TState>(
     {
         // Until this replica is declared as running, it serves no calls, and an older build may legitimately reset properties that it lacks.
         if (roster.Current.Own is { StalledAt: 0 } declared && declared.StoredAt <= header.StoredAt)
-            warnings.Diverge($"another replica had another state at revision {header.Revision}, in {difference.Path}, which this one has taken over");
+            warnings.Diverge($"another replica had a different state at revision {header.Revision}, in {difference.Path}, "
+                + "and this replica has adopted that state");
         else if (Replay.ExpectsEqualState)
             warnings.Diverge($"replaying the stored commands changed {difference.Path}, so this replica has adopted a running replica's state");
     }

@@ -168,7 +168,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         }
         catch (Exception thrown) when (thrown is not OutOfMemoryException)
         {
-            throw new InvalidDataException($"This build cannot read its state. {thrown.Message}", thrown);
+            throw new InvalidDataException($"This build cannot read the object's state. {thrown.Message}", thrown);
         }
     }
 
@@ -181,7 +181,7 @@ internal sealed class ObjectState<TState>(ObjectCodec<TState> codec, Action dive
         }
         catch (Exception thrown) when (thrown is not OutOfMemoryException)
         {
-            throw new InvalidDataException($"This build cannot read one of its commands. {thrown.Message}", thrown);
+            throw new InvalidDataException($"This build cannot read one of the object's commands. {thrown.Message}", thrown);
         }
     }
 }

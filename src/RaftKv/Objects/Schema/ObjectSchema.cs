@@ -26,7 +26,8 @@ internal sealed class ObjectSchema
         try
         {
             using DeflateStream json = new(new MemoryStream(bytes.ToArray()), CompressionMode.Decompress);
-            return (JsonSerializer.Deserialize(json, SchemaJson.Default.ObjectSchema) ?? throw new JsonException("It is null.")).Link();
+            return (JsonSerializer.Deserialize(json, SchemaJson.Default.ObjectSchema)
+                ?? throw new JsonException("The schema is the JSON value null.")).Link();
         }
         catch (JsonException malformed)
         {

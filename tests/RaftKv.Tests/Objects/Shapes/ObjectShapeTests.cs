@@ -27,7 +27,7 @@ public sealed class ObjectShapeTests
 
         Assert.Contains("loses WithLedger.Ledgers[].Balance. Use a class", member.Store.OpenObject<WithLedger, PlainJson>("a").Warning);
         Assert.Contains("WithObject.Bag[] is declared as object", member.Store.OpenObject<WithObject, PlainJson>("b").Warning);
-        Assert.Contains("WithSeededList.Seeded with another value", member.Store.OpenObject<WithSeededList, PlainJson>("c").Warning);
+        Assert.Contains("the value of WithSeededList.Seeded.", member.Store.OpenObject<WithSeededList, PlainJson>("c").Warning);
         Assert.Equal(
             "WithDefaultArray.Tags is a default ImmutableArray, which JSON cannot write. Initialize it with [].",
             Assert.Throws<ArgumentException>(() => member.Store.OpenObject<WithDefaultArray, PlainJson>("d")).Message);
