@@ -48,5 +48,5 @@ internal sealed class DeclaredCachePrefixes(TimeProvider time)
     /// Records that a server refused a declaration. Declarations resume after a minute, because the server may have been upgraded by then.
     /// </summary>
     /// <returns>Whether this is the first refusal.</returns>
-    public bool Refused() => Interlocked.Exchange(ref _refusedAt, time.GetTimestamp()) == 0;
+    public bool Refused() => Interlocked.Exchange(ref _refusedAt, Math.Max(1, time.GetTimestamp())) == 0;
 }

@@ -115,7 +115,7 @@ internal sealed class Writer(CallRunner calls, TimeSpan timeout, int answerBytes
 
     private NoSessionException TurnSessionsOff()
     {
-        Volatile.Write(ref _refusedAt, time.GetTimestamp());
+        Volatile.Write(ref _refusedAt, Math.Max(1, time.GetTimestamp()));
         return new NoSessionException();
     }
 

@@ -90,7 +90,7 @@ internal sealed class WriteAdmission(IRaftNode node, KeyValueStateMachine machin
         }
         if (Math.Max(1, machine.Store.CompactedRevision) < revision || machine.Store.CompactionPending)
         {
-            Volatile.Write(ref _droppingAt, node.Time.GetTimestamp());
+            Volatile.Write(ref _droppingAt, Math.Max(1, node.Time.GetTimestamp()));
             return true;
         }
         // If the store has room, the leader is about to clear the alarm.

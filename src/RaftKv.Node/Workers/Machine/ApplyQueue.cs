@@ -287,7 +287,7 @@ internal sealed class ApplyQueue : IApplySink
         catch (StorageFullException e)
         {
             // The previous checkpoint is intact. The log still has all later entries, and is retained for longer.
-            Volatile.Write(ref _postponedAt, _host.Time.GetTimestamp());
+            Volatile.Write(ref _postponedAt, Math.Max(1, _host.Time.GetTimestamp()));
             NodeLog.CheckpointPutOff(_host.Logger, e.Message);
         }
         Volatile.Write(ref _checkpointQueued, 0);
