@@ -39,11 +39,10 @@ internal sealed class Space : IMeasurement
         List<Figure> figures = [];
         foreach (bool isJson in (bool[])[false, true])
         {
-            // Neither system compresses small values, so their content makes no difference.
-            foreach (int size in options.SizesOr(Sizes).Where(size => !isJson || size >= LargeBytesMin))
+            foreach (int size in options.SizesOr(Sizes))
             {
                 Data data = new(LiveMegabytes * 1_000_000 / size, size, isJson);
-                (double Once, double Later)[] ratios = await Task.WhenAll(
+                Ratios[] ratios = await Task.WhenAll(
                     MeasureAsync(options.RaftKv, Path.Combine(directory, "raftkv"), data), MeasureAsync(etcd, Path.Combine(directory, "etcd"), data));
                 figures.AddRange(Judge(data, ratios[0], ratios[1]));
                 if (!isJson)
@@ -53,11 +52,17 @@ internal sealed class Space : IMeasurement
         return figures;
     }
 
-    private static Figure[] Judge(Data data, (double Once, double Later) own, (double Once, double Later) etcd)
+    private static Figure[] Judge(Data data, Ratios own, Ratios etcd)
     {
-        double limit = data.IsJson ? 0.7 * etcd.Once : Math.Min(1.05 * etcd.Once, data.Size >= LargeBytesMin ? 1.25 : double.MaxValue);
+        // Small values are not compressed.
+        double limit = data.Size < LargeBytesMin ? 1.05 * etcd.Once : data.IsJson ? 0.7 * etcd.Once : Math.Min(1.05 * etcd.Once, 1.25);
         string what = $"space, {(data.IsJson ? "JSON" : "random")} values of {data.Size:N0} B";
-        return [Compare(what, own.Once, etcd.Once, limit), Compare($"{what}, overwritten and compacted", own.Later, etcd.Later, 1.25 * limit)];
+        return
+        [
+            Compare(what, own.Once, etcd.Once, limit),
+            new($"{what}, file size", own.File, "") { Peers = [(ServerProgram.EtcdName, etcd.File)] },
+            Compare($"{what}, overwritten and compacted", own.Later, etcd.Later, 1.25 * limit),
+        ];
 
         static Figure Compare(string what, double ratio, double peer, double limit) => new(what, ratio, "")
         {
@@ -67,15 +72,16 @@ internal sealed class Space : IMeasurement
         };
     }
 
-    private static async Task<(double Once, double Later)> MeasureAsync(ServerProgram program, string directory, Data data)
+    private static async Task<Ratios> MeasureAsync(ServerProgram program, string directory, Data data)
     {
         using ServerCluster cluster = await ServerCluster.StartAsync(program, directory, Alone);
         using ApiConnection connection = cluster.Connect();
         await PutAsync(connection, data, times: 1);
-        long once = (await SettleAsync(connection)).DbSizeInUse;
+        StatusResponse loaded = await SettleAsync(connection);
         await PutAsync(connection, data, Overwrites);
         await connection.Kv.CompactAsync(new CompactionRequest { Revision = await connection.RevisionAsync(), Physical = true });
-        return (once / data.LiveBytes, (await SettleAsync(connection)).DbSizeInUse / data.LiveBytes);
+        StatusResponse compacted = await SettleAsync(connection);
+        return new(loaded.DbSizeInUse / data.LiveBytes, loaded.DbSize / data.LiveBytes, compacted.DbSizeInUse / data.LiveBytes);
     }
 
     private static async Task<Figure> TakeOverAsync(ServerProgram etcd, ServerProgram raftKv, string directory, Data data)
@@ -134,6 +140,8 @@ internal sealed class Space : IMeasurement
         }
         return await connection.StatusAsync();
     }
+
+    private sealed record Ratios(double Once, double File, double Later);
 
     private sealed record Data(int Keys, int Size, bool IsJson)
     {
