@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using RaftKv.EtcdFiles.Sorting;
+using RaftKv.Storage;
 
 namespace RaftKv.EtcdFiles.Bolt;
 
@@ -81,10 +82,5 @@ public sealed class KeyWriter
         Varint((ulong)number);
     }
 
-    private void Varint(ulong number)
-    {
-        for (; number >= 0x80; number >>= 7)
-            _record[_length++] = (byte)(number | 0x80);
-        _record[_length++] = (byte)number;
-    }
+    private void Varint(ulong number) => _length += Varints.Write(_record.AsSpan(_length), number);
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using RaftKv.Storage;
 
 namespace RaftKv.EtcdFiles.Messages;
 
@@ -24,10 +25,5 @@ internal sealed class ProtoWriter
 
     public byte[] ToArray() => _bytes.WrittenSpan.ToArray();
 
-    private void Varint(ulong value)
-    {
-        for (; value >= 0x80; value >>= 7)
-            _bytes.Write([(byte)(value | 0x80)]);
-        _bytes.Write([(byte)value]);
-    }
+    private void Varint(ulong value) => _bytes.Advance(Varints.Write(_bytes.GetSpan(Varints.BytesMax), value));
 }

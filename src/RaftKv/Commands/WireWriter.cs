@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using RaftKv.Storage;
 
 namespace RaftKv.Commands;
 
@@ -74,15 +75,7 @@ internal sealed class WireWriter
     public void Varint(long value)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(value);
-        ulong rest = (ulong)value;
-        if (_buffer is { } buffer)
-        {
-            int at = _start + (int)Length;
-            for (; rest >= 0x80; rest >>= 7)
-                buffer[at++] = (byte)(rest | 0x80);
-            buffer[at] = (byte)rest;
-        }
-        Length += long.Log2(value) / 7 + 1;
+        Length += _buffer is null ? Varints.Length((ulong)value) : Varints.Write(_buffer.AsSpan(_start + (int)Length), (ulong)value);
     }
 
     /// <summary>Writes a number in eight bytes.</summary>

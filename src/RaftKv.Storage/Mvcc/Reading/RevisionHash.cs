@@ -97,12 +97,7 @@ internal sealed class RevisionHash(VersionReader versions, long memoryBytesMax)
         PutVarint(ref length, (ulong)number);
     }
 
-    private void PutVarint(ref int length, ulong number)
-    {
-        for (; number >= 0x80; number >>= 7)
-            _etcdValue[length++] = (byte)(number | 0x80);
-        _etcdValue[length++] = (byte)number;
-    }
+    private void PutVarint(ref int length, ulong number) => length += Varints.Write(_etcdValue.AsSpan(length), number);
 
     private void Reserve(int bytes)
     {

@@ -84,8 +84,8 @@ internal readonly ref struct VersionRecord
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static int WriteDeletion(Span<byte> destination, long revision, int order)
     {
-        int at = PutNumber(destination, (ulong)revision);
-        at += PutNumber(destination[at..], (ulong)order);
+        int at = Varints.Write(destination, (ulong)revision);
+        at += Varints.Write(destination[at..], (ulong)order);
         destination[at] = destination[at + 1] = destination[at + 2] = 0;
         return at + 3;
     }
@@ -93,11 +93,11 @@ internal readonly ref struct VersionRecord
     /// <summary>Writes everything but the value and returns the length.</summary>
     public int WriteHeader(Span<byte> destination)
     {
-        int at = PutNumber(destination, (ulong)ModRevision);
-        at += PutNumber(destination[at..], (ulong)Order);
-        at += PutNumber(destination[at..], IsDeletion ? 0 : (ulong)(ModRevision - CreateRevision));
-        at += PutNumber(destination[at..], (ulong)Version);
-        return at + PutNumber(destination[at..], (ulong)((Lease << 1) ^ (Lease >> 63)));
+        int at = Varints.Write(destination, (ulong)ModRevision);
+        at += Varints.Write(destination[at..], (ulong)Order);
+        at += Varints.Write(destination[at..], IsDeletion ? 0 : (ulong)(ModRevision - CreateRevision));
+        at += Varints.Write(destination[at..], (ulong)Version);
+        return at + Varints.Write(destination[at..], (ulong)((Lease << 1) ^ (Lease >> 63)));
     }
 
     /// <summary>Writes the record as it is stored and returns the length.</summary>
@@ -127,15 +127,5 @@ internal readonly ref struct VersionRecord
             }
         }
         throw new InvariantViolationException("a varint in a record must not be longer than ten bytes");
-    }
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static int PutNumber(Span<byte> destination, ulong number)
-    {
-        int at = 0;
-        for (; number >= 0x80; number >>= 7)
-            destination[at++] = (byte)(number | 0x80);
-        destination[at++] = (byte)number;
-        return at;
     }
 }

@@ -110,9 +110,8 @@ internal static class FreeListCodec
 
     private static void AppendNumber(List<byte> bytes, uint number)
     {
-        for (; number >= 0x80; number >>= 7)
-            bytes.Add((byte)(number | 0x80));
-        bytes.Add((byte)number);
+        Span<byte> encoded = stackalloc byte[Varints.BytesMax];
+        bytes.AddRange(encoded[..Varints.Write(encoded, number)]);
     }
 
     private static bool TryTakeNumber(ref ReadOnlySpan<byte> bytes, out uint number)
