@@ -264,6 +264,9 @@ public sealed class MvccReadTransaction : IDisposable
         _store.EndRead(_reader);
     }
 
+    /// <summary>Begins a scan of the keys as of the compacted revision. Use it only while this transaction is open.</summary>
+    internal CompactedVersionScan ScanCompactedVersions(long sortBytesMax) => new(Versions, CompactedRevision, sortBytesMax);
+
     private void ReadVersions(VersionVisitor visit, Action<VersionReader, VersionWalk.Visitor> walk)
     {
         ArgumentNullException.ThrowIfNull(visit);
@@ -274,22 +277,10 @@ public sealed class MvccReadTransaction : IDisposable
         {
             walk(versions, (ReadOnlySpan<byte> key, in VersionRecord version) =>
             {
-                int length = checked(key.Length + (int)version.ValueLength);
-                Span<byte> copy = Scratch.Reserve(ref scratch, length).AsSpan(0, length);
-                key.CopyTo(copy);
-                version.CopyValue(versions.Reader, versions.Trees, copy[key.Length..]);
+                StoredVersion copy = versions.Copy(key, version, ref scratch);
                 // Unpin during the callback, which may wait for a disk or a client. A long pin would make the writer wait for memory.
                 _reader.Unpin();
-                visit(new StoredVersion
-                {
-                    Key = copy[..key.Length],
-                    Value = copy[key.Length..],
-                    Revision = version.ModRevision,
-                    Order = version.Order,
-                    CreateRevision = version.CreateRevision,
-                    Version = version.Version,
-                    Lease = version.Lease,
-                });
+                visit(copy);
                 _reader.Pin();
             });
         }

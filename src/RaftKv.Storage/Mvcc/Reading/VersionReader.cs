@@ -90,6 +90,25 @@ internal sealed class VersionReader(TreeStore store, PageReader reader, TreeRoot
         }
     }
 
+    /// <summary>Copies a version into a scratch array, so that it stays valid after its page is unpinned.</summary>
+    public StoredVersion Copy(scoped ReadOnlySpan<byte> key, scoped in VersionRecord version, scoped ref byte[] scratch)
+    {
+        int length = checked(key.Length + (int)version.ValueLength);
+        Span<byte> copy = Scratch.Reserve(ref scratch, length).AsSpan(0, length);
+        key.CopyTo(copy);
+        version.CopyValue(Reader, Trees, copy[key.Length..]);
+        return new StoredVersion
+        {
+            Key = copy[..key.Length],
+            Value = copy[key.Length..],
+            Revision = version.ModRevision,
+            Order = version.Order,
+            CreateRevision = version.CreateRevision,
+            Version = version.Version,
+            Lease = version.Lease,
+        };
+    }
+
     // The fast path for an etcd get of a single key: one descent and no cursor.
     private RangeResult CollectNewest(RangeQuery query)
     {

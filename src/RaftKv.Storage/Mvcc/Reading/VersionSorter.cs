@@ -19,6 +19,9 @@ internal sealed class VersionSorter(long bytesMax)
     /// <summary>Whether later versions were dropped since <see cref="Clear"/>.</summary>
     public bool HasDropped => _end is not null;
 
+    /// <summary>The versions. They are valid until the next change.</summary>
+    public ReadOnlySpan<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
+
     public void Clear()
     {
         _entries.Clear();
@@ -40,13 +43,8 @@ internal sealed class VersionSorter(long bytesMax)
             DropLaterHalf();
     }
 
-    /// <summary>Returns the versions in revision order. They are valid until the next change.</summary>
-    public ReadOnlySpan<Entry> Sort()
-    {
-        Span<Entry> entries = CollectionsMarshal.AsSpan(_entries);
-        entries.Sort();
-        return entries;
-    }
+    /// <summary>Puts <see cref="Entries"/> in revision order.</summary>
+    public void Sort() => CollectionsMarshal.AsSpan(_entries).Sort();
 
     public ReadOnlySpan<byte> KeyOf(Entry entry) => _bytes.AsSpan(entry.At, entry.KeyLength);
 
@@ -55,7 +53,8 @@ internal sealed class VersionSorter(long bytesMax)
 
     private void DropLaterHalf()
     {
-        _end = Sort()[(_entries.Count / 2) - 1].Place;
+        Sort();
+        _end = _entries[(_entries.Count / 2) - 1].Place;
         CollectionsMarshal.SetCount(_entries, _entries.Count / 2);
         Span<Entry> kept = CollectionsMarshal.AsSpan(_entries);
         kept.Sort(static (left, right) => left.At.CompareTo(right.At));

@@ -3,15 +3,10 @@ using RaftKv.Storage.Trees;
 namespace RaftKv.Storage.Mvcc;
 
 /// <summary>Visits a view's versions in revision order. This includes the compacted versions that were still current at a given revision.</summary>
-/// <remarks>
-/// No tree has the compacted versions in revision order, so they are sorted in parts, with one pass over the keys for each part. Long values are not
-/// kept during the sort, and are looked up again afterwards.
-/// </remarks>
 internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = VersionWalk.SortBytesMax)
 {
     private const long SortBytesMax = 64 << 20;
 
-    private readonly VersionFinder _finder = new(versions);
     private byte[] _key = [];
 
     /// <summary>Receives a version, which is valid only during the call.</summary>
@@ -23,10 +18,8 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
     /// <param name="visit">Receives each version, and each deletion after the compacted revision.</param>
     public void Walk(long keptAt, long last, Visitor visit)
     {
-        long compacted = versions.CompactedRevision;
-        if (compacted > 0)
-            WalkCompacted(compacted, keptAt, visit);
-        WalkChanges(compacted + 1, last, visit);
+        WalkCompacted(keptAt, visit);
+        WalkChanges(versions.CompactedRevision + 1, last, visit);
     }
 
     private void WalkChanges(long first, long last, Visitor visit)
@@ -54,35 +47,9 @@ internal sealed class VersionWalk(VersionReader versions, long sortBytesMax = Ve
         }
     }
 
-    private void WalkCompacted(long compacted, long keptAt, Visitor visit)
+    private void WalkCompacted(long keptAt, Visitor visit)
     {
-        var all = new KeyInterval(default, new byte[1]);
-        VersionSorter sorter = new(sortBytesMax);
-        (long Revision, int Order) done = default;
-        do
-        {
-            sorter.Clear();
-            for (VersionScan scan = versions.Scan(all, keptAt); scan.MoveNext();)
-            {
-                VersionRecord record = scan.Record;
-                if (record.Place.CompareTo(done) > 0 && record.ModRevision <= compacted)
-                    sorter.Add(scan.Key, record);
-            }
-            foreach (VersionSorter.Entry entry in sorter.Sort())
-            {
-                visit(sorter.KeyOf(entry), Find(sorter, entry));
-                done = entry.Place;
-            }
-        }
-        while (sorter.HasDropped);
-    }
-
-    private VersionRecord Find(VersionSorter sorter, VersionSorter.Entry entry)
-    {
-        if (entry.VersionLength > 0)
-            return VersionRecord.Parse(sorter.VersionOf(entry), entry.IsRun);
-        versions.Reader.Pin();
-        Invariant.Check(_finder.TryFind(sorter.KeyOf(entry), entry.Place, out VersionRecord found) && found.Place == entry.Place);
-        return found;
+        for (CompactedVersionScan scan = new(versions, keptAt, sortBytesMax); scan.MoveNext();)
+            visit(scan.Key, scan.ReadRecord());
     }
 }

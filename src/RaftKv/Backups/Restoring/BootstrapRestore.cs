@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using RaftKv.Commands;
 using RaftKv.Diagnostics;
 using RaftKv.Housekeeping;
@@ -103,7 +101,7 @@ internal sealed class BootstrapRestore(
                 throw BackupCatalog.Refusal(
                     "The cluster is only partially restored. Set Restore to its previous value, or restart all members with empty directories.");
             if (node.Status.ActiveFormat.Machine >= MachineFormat.Fourth)
-                await SendAsync(restore, progress).InPlace();
+                await RestoreAsync(restore, progress is null ? null : RestorePosition.Decode(progress)).InPlace();
             else if (!options.ActivatesFormats)
                 throw BackupCatalog.Refusal("Restore needs the newest format: bootstrap the cluster with ActivatesFormats enabled.");
         }
@@ -118,7 +116,7 @@ internal sealed class BootstrapRestore(
         }
     }
 
-    private async Task SendAsync(RestoreOptions restore, LoadProgress? progress)
+    private async Task RestoreAsync(RestoreOptions restore, RestorePosition? resumeAt)
     {
         RestoreReporter reporter = new(_threads.Scheduler, Tell, Warn);
         BackupReader place = new(BackupReader.TargetOf(restore.Folder, restore.Target), node.Time, reporter, cancellationToken)
@@ -126,7 +124,9 @@ internal sealed class BootstrapRestore(
             Keys = restore.ReadKeys().Union(options.ReadBackupKeys()),
         };
         BackupCatalog catalog = new(place);
-        RestorePlan plan = progress is null ? catalog.Choose(restore, options.TimeProvider.GetUtcNow()) : Resume(catalog, progress);
+        RestorePlan plan = resumeAt is null
+            ? catalog.Choose(restore, options.TimeProvider.GetUtcNow())
+            : catalog.Resume(resumeAt.LastFile, resumeAt.Revision, resumeAt.NewestRevision);
         if (plan.Warning is { } warning)
             Warn(warning);
         Tell($"restores revision {plan.Revision} of {BackupName.Describe(plan.Last.Time)} from {place}");
@@ -141,71 +141,66 @@ internal sealed class BootstrapRestore(
             batch.Commit(store.Applied);
         }
         // A resumed restore must send the same bytes, even if the format was raised meanwhile.
-        bool hasTimes = progress is null ? node.Status.ActiveFormat.Machine >= MachineFormat.Sixth : progress.Source.Span.EndsWith(" times"u8);
-        byte[] source = Encoding.ASCII.GetBytes(
-            string.Create(CultureInfo.InvariantCulture, $"{plan.Last} {plan.Revision} {plan.Newest}{(hasTimes ? " times" : "")}"));
-        (long offset, long sent) = (0, progress?.Offset ?? 0);
+        RestorePosition start = resumeAt
+            ?? new(plan.Last, plan.Revision, plan.Newest, HasLeaseTimes: node.Status.ActiveFormat.Machine >= MachineFormat.Sixth, Offset: 0);
         using MvccReadTransaction view = store.BeginRead();
         long revision = plan.Newest + StoreRecovery.RevisionBump;
-        Queue<(Piece, Task)> inFlight = new();
-        Task sending = Task.CompletedTask;
-        Stream(view, revision, hasTimes, memory.AnswerBytes, bytes =>
-        {
-            // The job's thread blocks here until fewer pieces are in flight. A simulation cannot block, so there the pieces queue up.
-            for (int at = (int)Math.Clamp(sent - offset, 0, bytes.Length); at < bytes.Length; at += _pieceBytes)
-            {
-                ReadOnlyMemory<byte> piece = bytes.Slice(at, Math.Min(_pieceBytes, bytes.Length - at));
-                ReadOnlyMemory<byte> command = CommandCodec.Write(new LoadCommand(source, offset + at, piece));
-                sending = EnqueueAsync(sending, inFlight, new Piece(source, offset + at, piece.Length, command));
-            }
-            offset += bytes.Length;
-            reporter.Progress(() => $"has sent {FindingText.Size(offset)} of the restored state to the cluster");
-            if (sending.IsCompleted)
-                sending.GetAwaiter().GetResult();
-        });
-        await sending.InPlace();
-        await ConfirmAsync(inFlight, left: 0).InPlace();
+        await SendAsync(Split(Encode(view, revision, start.HasLeaseTimes, memory.AnswerBytes), start, reporter)).InPlace();
         Tell($"has restored the backup; the cluster begins at revision {revision}");
     }
 
-    private static RestorePlan Resume(BackupCatalog catalog, LoadProgress progress)
+    private async Task SendAsync(IEnumerable<Piece> pieces)
     {
-        string[] source = Encoding.ASCII.GetString(progress.Source.Span).Split(' ');
-        return catalog.Resume(
-            BackupName.Parse(source[0])!, long.Parse(source[1], CultureInfo.InvariantCulture), long.Parse(source[2], CultureInfo.InvariantCulture));
+        Queue<(Piece, Task)> inFlight = new();
+        foreach (Piece piece in pieces)
+        {
+            await ConfirmAsync(inFlight, left: PiecesInFlightMax - 1).InPlace();
+            if (!IsApplied(piece, out _))
+                inFlight.Enqueue((piece, TryProposeAsync(piece)));
+        }
+        await ConfirmAsync(inFlight, left: 0).InPlace();
     }
 
-    // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset.
-    private void Stream(MvccReadTransaction view, long revision, bool hasTimes, long sortBytes, Action<ReadOnlyMemory<byte>> take)
+    // Produces identical bytes on any member for the same plan, so that a new leader can resume at an offset. Each chunk is valid until the next.
+    private IEnumerable<ReadOnlyMemory<byte>> Encode(MvccReadTransaction view, long revision, bool hasLeaseTimes, long sortBytes)
     {
+        Invariant.Check(view.CompactedRevision == view.Revision);
         BackupEntryWriter entries = new();
-        view.ReadVersions(
-            (in version) =>
-            {
-                if (!version.IsDeletion)
-                    entries.Version(version);
-                if (entries.Written.Length < _pieceBytes / 8 * 7)
-                    return;
-                take(entries.Written);
-                entries.Clear();
-            },
-            sortBytes);
+        CompactedVersionScan versions = view.ScanCompactedVersions(sortBytes);
+        while (versions.TryCopyNext(out StoredVersion version))
+        {
+            if (!version.IsDeletion)
+                entries.Version(version);
+            if (entries.Written.Length < _pieceBytes / 8 * 7)
+                continue;
+            yield return entries.Written;
+            entries.Clear();
+        }
         entries.Record(KeyRange.Bytes(BackupState.RecordName), BackupState.Read(view).Encode());
-        take(entries.Written);
-        ClockTime? clock = hasTimes ? ClockRecord.Read(view).Reading.Time : null;
+        yield return entries.Written;
+        ClockTime? clock = hasLeaseTimes ? ClockRecord.Read(view).Reading.Time : null;
         foreach (ReadOnlyMemory<byte> table in StoreTables.Leases(StoreTables.Of(view), clock).Concat(StoreTables.Records(StoreTables.Of(view))))
-            take(table);
+            yield return table;
         entries.Clear();
         entries.End(revision);
-        take(entries.Written);
+        yield return entries.Written;
     }
 
-    private async Task EnqueueAsync(Task previous, Queue<(Piece, Task)> inFlight, Piece piece)
+    // Skips the bytes that are already applied, and splits the rest into commands that fit a request.
+    private IEnumerable<Piece> Split(IEnumerable<ReadOnlyMemory<byte>> chunks, RestorePosition start, RestoreReporter reporter)
     {
-        await previous.InPlace();
-        await ConfirmAsync(inFlight, left: PiecesInFlightMax - 1).InPlace();
-        if (!IsApplied(piece, out _))
-            inFlight.Enqueue((piece, TryProposeAsync(piece)));
+        byte[] source = start.EncodeSource();
+        long offset = 0;
+        foreach (ReadOnlyMemory<byte> chunk in chunks)
+        {
+            for (int at = (int)Math.Clamp(start.Offset - offset, 0, chunk.Length); at < chunk.Length; at += _pieceBytes)
+            {
+                ReadOnlyMemory<byte> bytes = chunk.Slice(at, Math.Min(_pieceBytes, chunk.Length - at));
+                yield return new Piece(source, offset + at, bytes.Length, CommandCodec.Write(new LoadCommand(source, offset + at, bytes)));
+            }
+            offset += chunk.Length;
+            reporter.Progress(() => $"has sent {FindingText.Size(offset)} of the restored state to the cluster");
+        }
     }
 
     private async Task TryProposeAsync(Piece piece)
