@@ -37,10 +37,10 @@ public static class OptimisticExtensions
         await store.TransactAsync(
             async transaction =>
             {
-                await function(transaction).ConfigureAwait(false);
+                await function(transaction).InPlace();
                 return true;
             },
-            cancellationToken).ConfigureAwait(false);
+            cancellationToken).InPlace();
     }
 
     /// <summary>Updates one JSON value in an optimistic transaction. The key keeps its lease.</summary>

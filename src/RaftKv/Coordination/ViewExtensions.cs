@@ -24,7 +24,7 @@ public static class ViewExtensions
                 PrefixSnapshot<T>.Apply(before, changes.Select(change => (change.Key[prefix.Length..], change.Pair)), revision, type),
             StoreEnvironment.TimeOf(store),
             nameof(PrefixView<>));
-        await follower.StartAsync(cancellationToken).ConfigureAwait(false);
+        await follower.StartAsync(cancellationToken).InPlace();
         return new PrefixView<T>(follower);
     }
 }

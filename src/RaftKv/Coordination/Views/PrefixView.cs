@@ -38,7 +38,7 @@ public sealed class PrefixView<T> : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <inheritdoc cref="Current" path="/exception"/>
     public async Task<PrefixSnapshot<T>> WaitAsync(long revision, CancellationToken cancellationToken = default) =>
-        await _follower.FollowAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).ConfigureAwait(false);
+        await _follower.FollowAsync(cancellationToken).FirstAsync(snapshot => snapshot.Revision >= revision, cancellationToken).InPlace();
 
     /// <summary>Stops updating the view.</summary>
     public ValueTask DisposeAsync() => _follower.StopAsync();
