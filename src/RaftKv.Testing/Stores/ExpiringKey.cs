@@ -74,9 +74,11 @@ internal sealed class ExpiringKey(KeyValueWorkload workload, string name, long m
         }
         bool isRenewed = written.IsCompletedSuccessfully && node.IsWorking && node.Requests is not null && workload.Store(node) == store
             && store.Status.Fault is null && workload.Now - _absentAt < RenewalMicrosMax && workload.Now < start + Lifetime;
-        while (isRenewed && !_isMisjudged && workload.Now < _absentAt + Lifetime)
+        // The write has happened, even if the only member that applied it crashes, and the others lag.
+        long absentAt = _absentAt;
+        while (isRenewed && !_isMisjudged && workload.Now < absentAt + Lifetime)
         {
-            if (FindDeletion() is { } member && !_isMisjudged && workload.Now < _absentAt + Lifetime)
+            if (FindDeletion() is { } member && !_isMisjudged && workload.Now < absentAt + Lifetime)
                 throw new SimulationException($"Member {member} deleted {Prefix}{name} before its time to live of {millis} ms had passed.");
             await workload.PauseAsync(LookMicros).ConfigureAwait(false);
         }
