@@ -65,6 +65,14 @@ public interface IRaftNode
     Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
         Task.FromException<LeaderChange>(new NotSupportedException("This member does not report leader changes."));
 
+    /// <summary>Waits until the status meets a condition. The condition and the continuation may run on the Raft loop, and must not block.</summary>
+    internal async Task WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken)
+    {
+        // An application's own implementation cannot override this method, and has no other way to report changes.
+        while (Status is { StopReason: null } status && !condition(status))
+            await Task.Delay(TimeSpan.FromMilliseconds(20), Scheduler.Of(Time), cancellationToken).InPlace();
+    }
+
     /// <inheritdoc cref="RaftNode.StopAsync"/>
     Task StopAsync(Func<ValueTask> closeMachine);
 

@@ -267,6 +267,9 @@ public sealed class RaftNode : IRaftNode, IAsyncDisposable
 
     void IRaftNode.ContinueRead(Action continuation) => _parts.Host.ReadThreads.Add(continuation);
 
+    Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
+        _parts.Publisher.ShowsAsync(condition, cancellationToken);
+
     // Opens a host that runs only this group.
     private static GroupParts Open(RaftNodeOptions options, Func<IStorageDirectory, IStateMachine> openMachine)
     {

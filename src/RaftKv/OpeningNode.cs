@@ -131,6 +131,9 @@ internal sealed class OpeningNode : IRaftNode
 
     public void ContinueRead(Action continuation) => _node!.ContinueRead(continuation);
 
+    Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
+        _node!.WaitForStatusAsync(condition, cancellationToken);
+
     public long DrawNumber() => _node?.DrawNumber() ?? BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long)));
 
     public async Task<NodeId> TransferLeadershipAsync(NodeId? target = null, CancellationToken cancellationToken = default)

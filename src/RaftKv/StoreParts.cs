@@ -25,7 +25,7 @@ internal sealed class StoreParts
     private readonly StoreKeeper _keeper;
     private readonly WriteAdmission _admission;
     private readonly ErasureStarter _erasureStarter;
-    private readonly MemberEraser _eraser;
+    private MemberEraser? _eraser;
     private StoreMetrics? _metrics;
     private long _closingSince;
 
@@ -34,10 +34,8 @@ internal sealed class StoreParts
         (Node, Machine, _options) = (node, machine, options);
         Rules = new RequestRules(options.KeyBytesMax, options.RequestBytesMax, options.TransactionOperationsMax);
         Reader = new StoreReader(machine, node);
-        machine.IsGivenUp = IsClosingTooLong;
         Memory = options.DivideMemory();
-        // A response is in memory twice: as pairs, and encoded.
-        machine.AnswerBytesMax = Memory.AnswerBytes / 2;
+        machine.Settings = CreateApplySettings();
         HistoryPolicy policy = new(node, Reader, options, () => node.Member is { IsConfiguredInitialMember: true });
         StoreSpace space = new(node, machine, options.StoreBytesMax);
         _admission = new WriteAdmission(node, machine, space, policy.YieldsToWrites);
@@ -61,15 +59,16 @@ internal sealed class StoreParts
         Proposer.BeforeProposal = Leases.Gate.DelayAsync;
         Watches = new WatchHub(Reader, machine.Signal, Memory, node.Time, machine.Waiting);
         (machine.Signal.Restarted, machine.Signal.Closed) = (Watches.Restart, Watches.End);
-        (machine.Compacting, _keeper.FoundWitness) = (Watches.ReadBeforeCompaction, Watches.Interrupt);
+        machine.Compacting += Watches.ReadBeforeCompaction;
+        _keeper.FoundWitness = Watches.Interrupt;
         MemberInspector inspector = new(node, machine, Reader, options, () => Status, AddFacts, () => Backups?.Status);
         Diagnostics = new StoreDiagnostics(node, options.ClusterId, inspector);
         Objects = new ObjectHub(HostObjects());
         ObjectOperations = new ObjectOperations(Objects);
         Operations = new StoreOperations(options.ClusterId, () => Status, () => node.Members, Alarms) { Zone = options.Zone };
-        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, Backups, StoreLog.Of(options));
-        _eraser = new MemberEraser(node, machine, Reader, Proposer, options) { Rewritten = () => Backups?.Hurry() };
-        Erasure = new StoreErasure(node, Reader, _erasureStarter, Backups, member => Diagnostics.NameOf(member));
+        ErasureWaiter waiter = new(node, machine.ErasureProgress);
+        _erasureStarter = new ErasureStarter(node, machine, Reader, Proposer, waiter, Backups, StoreLog.Of(options));
+        Erasure = new StoreErasure(node, Reader, _erasureStarter, waiter, Backups, member => Diagnostics.NameOf(member));
         if (node.IsOpen)
             FollowErasures();
         node.ReceiveDatagrams(RouteDatagram);
@@ -190,6 +189,14 @@ internal sealed class StoreParts
         await (Backups is null ? Node.StopAsync(CloseMachineAsync) : SaveAndStopAsync(Backups)).InPlace();
     }
 
+    private ApplySettings CreateApplySettings() => new()
+    {
+        IsGivenUp = IsClosingTooLong,
+        // A response is in memory twice: as pairs, and encoded.
+        AnswerBytesMax = Memory.AnswerBytes / 2,
+        Journal = _options.Backup is null ? null : new TableJournal(BackupState.RecordName),
+    };
+
     private ObjectHost HostObjects() => new()
     {
         Node = Node,
@@ -215,9 +222,11 @@ internal sealed class StoreParts
             await Records.ChangeAsync([bound]).InPlace();
     }
 
+    // Called once the node is open, because its log does not exist before.
     private void FollowErasures()
     {
-        Machine.ErasureChanged = WakeForErasure;
+        _eraser = new MemberEraser(Node, Machine, Machine.LogEraser, Reader, Proposer, Backups, _options);
+        Machine.ErasureChanged += WakeForErasure;
         WakeForErasure();
     }
 
@@ -229,7 +238,7 @@ internal sealed class StoreParts
             Backups?.Hurry();
             _erasureStarter.Wake();
         }
-        _eraser.Wake();
+        _eraser!.Wake();
     }
 
     private void RouteDatagram(NodeId from, ReadOnlyMemory<byte> datagram)
@@ -286,7 +295,7 @@ internal sealed class StoreParts
         Leases.Dispose();
         _keeper.Dispose();
         _erasureStarter.Stop();
-        _eraser.Stop();
+        _eraser?.Stop();
         Backups?.Dispose();
         _metrics?.Dispose();
         await Machine.Readers.CloseAsync().InPlace();

@@ -177,13 +177,13 @@ public sealed class KeyValueStateMachineTests
         LogPosition applied = machine.Applied;
         OperationCommand deletion = new(Operation.Delete(KeyRange.Between("k0001", "k2999")));
         int asked = 0;
-        machine.IsGivenUp = () => ++asked > 2;
+        machine.Settings = new() { IsGivenUp = () => ++asked > 2 };
 
         long given = index;
         Assert.Throws<OperationCanceledException>(() => Apply(machine, [deletion], ref given));
 
         Assert.Equal((applied, Keys + 1), (machine.Applied, machine.Store.Revision));
-        machine.IsGivenUp = null;
+        machine.Settings = new();
         DeleteResult deleted = (DeleteResult)Apply(machine, [deletion], ref index)[0].Operation!;
         Assert.Equal((Keys - 2, Keys + 2), (deleted.Deleted, deleted.Revision));
         Assert.Equal(Keys + 2, machine.Store.Revision);

@@ -134,7 +134,7 @@ public sealed class NodeDriverOptions
     /// <summary>The last entry that an erasure needs released. Entries up to it are not kept for lagging members.</summary>
     internal Func<LogIndex>? ErasedThrough { get; init; }
 
-    /// <inheritdoc cref="IErasingMachine.RecordRemoval"/>
+    /// <inheritdoc cref="IStoreMachine.RecordRemoval"/>
     internal Func<NodeId, string?, int, byte[]?>? RecordRemoval { get; init; }
 
     /// <summary>Whether the log's disk will soon be short of space. Only <see cref="LogBytesKeptWhenLow"/> are then kept for other members.</summary>
@@ -143,7 +143,7 @@ public sealed class NodeDriverOptions
     /// <summary>How much log is kept for other members while <see cref="IsLowOnSpace"/>, in bytes.</summary>
     internal long LogBytesKeptWhenLow { get; init; } = long.MaxValue;
 
-    /// <inheritdoc cref="IDamageAwareMachine.Damage"/>
+    /// <inheritdoc cref="IStoreMachine.Damage"/>
     internal Func<Storage.StorageCorruptException?>? StateDamage { get; init; }
 
     /// <summary>Whether <see cref="StateDamage"/> has failed a batch, so that nothing is applied until the state is replaced.</summary>

@@ -2,19 +2,6 @@ using RaftKv.Raft;
 
 namespace RaftKv.Node;
 
-/// <summary>A state machine that erases old data, and needs the log's copies of its commands erased too.</summary>
-internal interface IErasingMachine : IStateMachine
-{
-    /// <summary>Set by the node before it starts.</summary>
-    ILogEraser? Log { get; set; }
-
-    /// <summary>
-    /// Returns a command that records that a member is removed automatically, and so keeps its files. Returns null if the machine format has no such
-    /// command. It is called on the leader's Raft loop, so it must not block.
-    /// </summary>
-    byte[]? RecordRemoval(NodeId member, string? address, int format);
-}
-
 /// <summary>
 /// Removes the bytes of a group's old entries from a member's log. An erasure is identified by a number. Calls fail with
 /// <see cref="Storage.StorageException"/> and may then be repeated. A task never completes if the member stops first.

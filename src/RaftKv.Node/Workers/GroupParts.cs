@@ -56,12 +56,12 @@ internal sealed class GroupParts : IHostedGroup, IAsyncDisposable
         _machine = new GroupMachine(machine, options, host.Services, _log, Publisher, timer, Post);
         LeaseClock? lease = options.LeaseReads ? new LeaseClock(host.Time, options.TickInterval) : null;
         _eraser = new(host, id, _log, store, _machine, ownsHost);
-        IErasingMachine? erasing = machine as IErasingMachine;
-        erasing?.Log = _eraser;
+        IStoreMachine? storeMachine = machine as IStoreMachine;
+        storeMachine?.AttachLog(_eraser);
         _drivers = new DriverSource(id, options, host, store, _machine, _log, Publisher)
         {
             ErasedThrough = () => _eraser.ReleaseThrough,
-            RecordRemoval = erasing is null ? null : erasing.RecordRemoval,
+            RecordRemoval = storeMachine is null ? null : storeMachine.RecordRemoval,
         };
         _runner = new GroupRunner(_drivers.Open, _machine.BeginApply, Publisher, ProposalLimit, lease, host.Memory.Entries, options.Probe);
         _runner.Publish();

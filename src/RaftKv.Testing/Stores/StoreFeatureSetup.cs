@@ -25,7 +25,7 @@ internal static class StoreFeatureSetup
     public static void LimitResponses(KeyValueStateMachine machine, StoreFeatures layers)
     {
         if (layers.HasFlag(StoreFeatures.TightBudget))
-            machine.AnswerBytesMax = 1;
+            machine.Settings = machine.Settings with { AnswerBytesMax = 1 };
     }
 
     /// <summary>

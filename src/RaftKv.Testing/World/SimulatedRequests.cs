@@ -46,6 +46,9 @@ internal sealed class SimulatedRequests(
     public Task<LeaderChange> WaitForLeaderChangeAsync(LeaderChange? known, CancellationToken cancellationToken = default) =>
         CallAsync(() => new ValueTask<LeaderChange>(runtime.WaitForLeaderChangeAsync(known, cancellationToken)));
 
+    async Task IRaftNode.WaitForStatusAsync(Func<RaftNodeStatus, bool> condition, CancellationToken cancellationToken) =>
+        await CallAsync(() => EndOf(new ValueTask(((IRaftNode)runtime).WaitForStatusAsync(condition, cancellationToken)))).InPlace();
+
     // The simulation decides when the process ends.
     public Task StopAsync(Func<ValueTask> closeMachine) => closeMachine().AsTask();
 

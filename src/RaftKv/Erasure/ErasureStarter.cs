@@ -19,7 +19,8 @@ namespace RaftKv.Erasure;
 /// continues if this one fails.
 /// </summary>
 internal sealed class ErasureStarter(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, BackupKeeper? backups, ILogger logger)
+    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, ErasureWaiter waiter, BackupKeeper? backups,
+    ILogger logger)
 {
     /// <summary>How long an erasure waits for the snapshots of objects.</summary>
     public static readonly TimeSpan ObjectPatience = TimeSpan.FromSeconds(30);
@@ -27,8 +28,7 @@ internal sealed class ErasureStarter(
     // Holds the revision of the last forced request.
     private const string ForcedRecord = "raftkv/forced-erasure";
 
-    // Changes of the leader, of the members' health and of objects are not signaled.
-    private static readonly TimeSpan RecheckPause = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan BackupRetryPause = TimeSpan.FromSeconds(5);
 
     // The member's clock may be a fake that an application's test never advances.
@@ -53,6 +53,8 @@ internal sealed class ErasureStarter(
         long revision = (await proposer.RunAsync(new EraseCommand(ErasureStep.Request), cancellationToken).InPlace()).Revision;
         lock (_lock)
             _ownRequest = Math.Max(_ownRequest, revision);
+        // This member may have become responsible only now, after the request was applied.
+        machine.ErasureProgress.Notify();
         if (isForced)
         {
             RecordChange forced = new() { Name = ForcedRecord, Value = KeyRange.Bytes(revision.ToString(CultureInfo.InvariantCulture)) };
@@ -70,22 +72,6 @@ internal sealed class ErasureStarter(
         // After a gap, the backups resume with a new full backup, so waiting for a failing target would save none of these revisions.
         bool hasGap = state.Last is null || state.Last.Revision < view.CompactedRevision;
         return (state.Last?.Revision ?? 0) < revision && !(hasGap && state.Failure is not null);
-    }
-
-    /// <summary>Checks a condition on a read thread whenever the erasure may have progressed, until it holds.</summary>
-    /// <exception cref="RaftKvException">The member has stopped.</exception>
-    public async Task WaitAsync(Func<bool> condition, CancellationToken cancellationToken = default)
-    {
-        while (true)
-        {
-            if (node.Status.StopReason is { } reason)
-                throw new RaftKvException(reason.Message, WriteOutcome.Unknown, null, reason) { Error = reason.Error };
-            await new ReadThread(node, cancellationToken);
-            Task progress = machine.ErasureProgress.Next;
-            if (condition())
-                return;
-            await Task.WhenAny(progress, Task.Delay(RecheckPause, _time, CancellationToken.None)).WaitAsync(cancellationToken).InPlace();
-        }
     }
 
     /// <summary>Starts the work if a request is pending. Does not block.</summary>
@@ -114,7 +100,7 @@ internal sealed class ErasureStarter(
         {
             try
             {
-                await WaitAsync(() => IsResponsible || !IsPending).InPlace();
+                await waiter.WaitAsync(() => IsResponsible || !IsPending, Timeout.InfiniteTimeSpan).InPlace();
                 if (IsResponsible)
                     await StartAsync().InPlace();
             }
@@ -123,7 +109,7 @@ internal sealed class ErasureStarter(
                 // Requests already report a missing leader, or a member that is being repaired.
                 if (failure is not RaftKvException && !_isStopped)
                     ErasureLog.Failed(logger, node.Status.NodeId, failure.Message, failure);
-                await Task.Delay(failure is RaftKvException ? RecheckPause : BackupRetryPause, _time).InPlace();
+                await Task.Delay(failure is RaftKvException ? RetryPause : BackupRetryPause, _time).InPlace();
             }
         }
     }
@@ -138,11 +124,10 @@ internal sealed class ErasureStarter(
     {
         // A new leader may not have applied its predecessor's last step yet.
         await node.ReadBarrierAsync().InPlace();
-        (long start, long call) = (_time.GetTimestamp(), 0);
+        long call = 0;
         List<string> objects = [];
-        await WaitAsync(() => !IsResponsible
-            || (objects = OldCommands.FindObjects(reader, call = machine.ErasureCalledAt)).Count == 0
-            || _time.GetElapsedTime(start) >= ObjectPatience).InPlace();
+        await waiter.WaitAsync(
+            () => !IsResponsible || (objects = OldCommands.FindObjects(reader, call = machine.ErasureCalledAt)).Count == 0, ObjectPatience).InPlace();
         // An object's commands are live keys until a snapshot replaces them. Only a later revision covers their deletion.
         if (IsResponsible && OldCommands.HasObjects(reader))
             await ProposeAsync(new EraseCommand(ErasureStep.Request, member: node.Status.NodeId.Value)).InPlace();
@@ -156,19 +141,14 @@ internal sealed class ErasureStarter(
     // Returns false if another member has taken over.
     private async Task<bool> WaitForBackupAsync(long revision)
     {
-        (long retriedAt, bool isReady, bool hasWarned) = (_time.GetTimestamp(), false, false);
-        await WaitAsync(() =>
+        bool isReady = false;
+        bool CanStopWaiting() => !IsResponsible || (isReady = !reader.Read(view => AwaitsBackup(view, revision)));
+        for (bool hasWarned = false; !await waiter.WaitAsync(CanStopWaiting, BackupRetryPause).InPlace(); hasWarned = true)
         {
-            if (!IsResponsible || (isReady = !reader.Read(view => AwaitsBackup(view, revision))))
-                return true;
-            if (_time.GetElapsedTime(retriedAt) < BackupRetryPause)
-                return false;
             if (!hasWarned)
                 ErasureLog.AwaitsBackup(logger, node.Status.NodeId, revision);
-            (retriedAt, hasWarned) = (_time.GetTimestamp(), true);
             backups!.Hurry();
-            return false;
-        }).InPlace();
+        }
         return isReady;
     }
 

@@ -20,12 +20,13 @@ namespace RaftKv.Erasure;
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The job may use the cancellation source after the store has closed.")]
 internal sealed class MemberEraser(
-    IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreProposer proposer, KeyValueStoreOptions options)
+    IRaftNode node, KeyValueStateMachine machine, ILogEraser? logEraser, StoreReader reader, StoreProposer proposer, BackupKeeper? backups,
+    KeyValueStoreOptions options)
 {
     // If the copy cannot keep up with the writers, the switch makes them wait for it.
     private const int CatchUpsMax = 16;
 
-    private static readonly TimeSpan PollPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan YieldPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan RetryPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan FailurePause = TimeSpan.FromSeconds(5);
 
@@ -40,9 +41,6 @@ internal sealed class MemberEraser(
     private bool _isRunning;
     private bool _isDue;
     private TimeSpan _rewriteTime;
-
-    /// <summary>Called after the store's file was rewritten.</summary>
-    public Action? Rewritten { get; init; }
 
     private NodeId Self => node.Status.NodeId;
 
@@ -120,7 +118,7 @@ internal sealed class MemberEraser(
         _rewriteTime = default;
         if (revision == 0)
             return true;
-        ILogEraser log = ((IErasingMachine)machine).Log ?? throw new IOException("The node does not run the store's state machine directly.");
+        ILogEraser log = logEraser ?? throw new IOException("The node does not run the store's state machine directly.");
         ErasureReport? report = reader.Read(view => ErasureReport.Read(view, Self));
         bool isLogErased = await _threads.Wait(log.HasErasedAsync(revision), _closing.Token);
         if (!isLogErased || machine.Store.ErasedRevision < revision || report is not { Step: ErasureStep.Done })
@@ -151,11 +149,12 @@ internal sealed class MemberEraser(
     private async Task EraseLogAsync(ILogEraser log, long revision)
     {
         LogIndex through = machine.Applied.Index;
-        await TryWaitAsync(() => !node.Members.List().Any(member => member.IsActive != false && member.Match < through), FollowerPatience).InPlace();
+        bool HaveFollowersCaughtUp() => !node.Members.List().Any(member => member.IsActive != false && member.Match < through);
+        await WaitAtMostAsync(FollowerPatience, token => node.WaitForStatusAsync(_ => HaveFollowersCaughtUp(), token)).InPlace();
         await _threads.Wait(log.ReleaseAsync(through), _closing.Token);
         for (long start = Time.GetTimestamp(); Time.GetElapsedTime(start) < Patience;)
         {
-            await TryWaitAsync(() => node.Status.Raft.Base.Index >= through, FailurePause).InPlace();
+            await WaitAtMostAsync(FailurePause, token => node.WaitForStatusAsync(status => status.Raft.Base.Index >= through, token)).InPlace();
             if (await _threads.Wait(log.TryFinishAsync(revision), _closing.Token) is { } damaged)
             {
                 LogDeleted(damaged);
@@ -182,28 +181,30 @@ internal sealed class MemberEraser(
             await YieldAsync();
             rewriter.Switch();
             // A reader may be about to begin its transaction on the old file.
-            await TryWaitAsync(machine.Readers.WatchDeparture(), Patience).InPlace();
+            await WaitAtMostAsync(Patience, machine.Readers.WaitUntilEmptyAsync).InPlace();
         }
         finally
         {
             _rewriteTime = Time.GetElapsedTime(start);
             rewriter.End();
         }
-        Rewritten?.Invoke();
+        backups?.Hurry();
     }
 
     // In a simulation, which has one thread, writes and crashes can happen between two steps only if the job pauses there.
-    private InPlaceAwait.Awaitable YieldAsync() => _threads.Pause(PollPause, _closing.Token);
+    private InPlaceAwait.Awaitable YieldAsync() => _threads.Pause(YieldPause, _closing.Token);
 
-    private async Task<bool> TryWaitAsync(Func<bool> condition, TimeSpan patience)
+    private async Task WaitAtMostAsync(TimeSpan timeout, Func<CancellationToken, Task> wait)
     {
-        for (long start = Time.GetTimestamp(); !condition();)
+        using CancellationTokenSource deadline = new(timeout, Time);
+        try
         {
-            if (Time.GetElapsedTime(start) >= patience)
-                return false;
-            await _threads.Pause(PollPause, _closing.Token);
+            await _threads.Wait(wait(deadline.Token), _closing.Token);
         }
-        return true;
+        catch (OperationCanceledException) when (!_closing.IsCancellationRequested)
+        {
+            // A slow follower or reader must not block the erasure.
+        }
     }
 
     private async Task ReportAsync(long revision, ErasureReport report)

@@ -3,7 +3,6 @@ using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
-using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage.Mvcc;
 
@@ -13,16 +12,14 @@ namespace RaftKv.Erasure;
 /// Requests an erasure for a caller on this member, and reports its progress. <see cref="ErasureStarter"/> does the leader's part, and
 /// <see cref="MemberEraser"/> each member's.
 /// </summary>
-internal sealed class StoreErasure(IRaftNode node, StoreReader reader, ErasureStarter starter, BackupKeeper? backups, Func<NodeId, string> nameOf)
+internal sealed class StoreErasure(
+    IRaftNode node, StoreReader reader, ErasureStarter starter, ErasureWaiter waiter, BackupKeeper? backups, Func<NodeId, string> nameOf)
 {
     /// <summary>How long a caller waits for the members by default.</summary>
     public static readonly TimeSpan DefaultTimeout = TimeSpan.FromMinutes(10);
 
     // How long a status query waits for a change of the members to be applied.
     private static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(1);
-
-    // The member's clock may be a fake that an application's test never advances.
-    private readonly TimeProvider _time = Scheduler.Of(node.Time);
 
     /// <inheritdoc cref="KeyValueStore.EraseAsync"/>
     public async Task<ErasureStatus> EraseAsync(TimeSpan? timeout, bool isForced, CancellationToken cancellationToken)
@@ -46,11 +43,8 @@ internal sealed class StoreErasure(IRaftNode node, StoreReader reader, ErasureSt
 
     private async Task<ErasureStatus> WaitAsync(Func<ErasureStatus, bool> isFinal, TimeSpan patience, CancellationToken cancellationToken)
     {
-        long start = _time.GetTimestamp();
         ErasureStatus? status = null;
-        await starter.WaitAsync(
-            () => ((status = TryReadStatus() ?? status) is not null && isFinal(status)) || _time.GetElapsedTime(start) >= patience,
-            cancellationToken).InPlace();
+        await waiter.WaitAsync(() => (status = TryReadStatus() ?? status) is not null && isFinal(status), patience, cancellationToken).InPlace();
         return status ?? ReadStatus();
     }
 

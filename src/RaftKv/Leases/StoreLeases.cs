@@ -31,8 +31,8 @@ internal sealed class StoreLeases : ILeases, IDisposable
         _keeper = new LeaseKeeper(node, machine, reader, proposer, given);
         _route = new LeaseRoute(node, _keeper, node.CallTimeout.Length, machine.Waiting);
         Gate = new ExpiryGate(node, reader, _route);
-        machine.LeasesChanged = _keeper.Changed;
-        machine.KeysDetached = _keeper.Detached;
+        machine.LeasesChanged += _keeper.Changed;
+        machine.KeysDetached += _keeper.Detached;
         _passes = node.Time.CreateTimer(static self => ((StoreLeases)self!).Pass(), this, Interval, Interval);
         _advances = given?.CreateTimer(static self => ((StoreLeases)self!).CatchUp(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _advances?.Change(Interval, Timeout.InfiniteTimeSpan);

@@ -19,8 +19,7 @@ namespace RaftKv;
 /// returns an error; it never stops the member.
 /// </remarks>
 public sealed class KeyValueStateMachine
-    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IDamageAwareMachine, IFormatAwareSnapshots,
-        IErasingMachine, IDisposable
+    : ISnapshotMachine, IAttestedMachine, ISpaceAwareMachine, IRevisionedMachine, IApplyHints, IStoreMachine, IDisposable
 {
     private readonly MvccOptions _options;
     private IStorageDirectory? _directory;
@@ -68,6 +67,18 @@ public sealed class KeyValueStateMachine
         Waiting = wakesWatchesInline ? TaskCreationOptions.None : TaskCreationOptions.RunContinuationsAsynchronously;
     }
 
+    /// <summary>Raised after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
+    internal event Action<IReadOnlyList<LeaseChange>>? LeasesChanged;
+
+    /// <summary>Raised with the leases that have lost a key in a batch, once the batch can be read.</summary>
+    internal event Action<IReadOnlyCollection<long>>? KeysDetached;
+
+    /// <summary>Raised on the applying thread before each compaction, once all earlier commands can be read.</summary>
+    internal event Action<MvccStore>? Compacting;
+
+    /// <summary>Raised after <see cref="Erasure"/> may have changed. Handlers must only schedule work.</summary>
+    internal event Action? ErasureChanged;
+
     /// <summary>The MVCC store. You can read it at any time, but must not write it. The instance is replaced when a snapshot is installed.</summary>
     public MvccStore Store => _store!;
 
@@ -109,16 +120,13 @@ public sealed class KeyValueStateMachine
 
     long IRevisionedMachine.Revision => Signal.Revision;
 
-    StorageCorruptException? IDamageAwareMachine.Damage => _store?.Damage;
+    StorageCorruptException? IStoreMachine.Damage => _store?.Damage;
 
     /// <summary>
-    /// Returns true once closing has timed out. The running batch is then abandoned: nobody waits for its responses, and the next start replays it
-    /// from the log.
+    /// The settings of the store. They are no constructor argument, because <see cref="KeyValueStore.Over"/> creates a store on a state machine that
+    /// is already running.
     /// </summary>
-    internal Func<bool>? IsGivenUp { get; set; }
-
-    /// <inheritdoc cref="OperationRunner.AnswerBytesLeft"/>
-    internal long AnswerBytesMax { get; set; } = long.MaxValue;
+    internal ApplySettings Settings { get; set; } = new();
 
     /// <summary>
     /// Versions removed or pages moved in one round, by default well under a millisecond of work. Simulations lower it, so that checkpoints, dumps
@@ -128,18 +136,6 @@ public sealed class KeyValueStateMachine
 
     /// <summary>How many sessions are kept. Simulations lower it, on all members, so that short runs evict some.</summary>
     internal int SessionsMax { get; init; } = SessionTable.SessionsMax;
-
-    /// <summary>Called after each batch that changed leases or the clock, once it can be read and before its results are returned.</summary>
-    internal Action<IReadOnlyList<LeaseChange>>? LeasesChanged { get; set; }
-
-    /// <summary>Called with the leases that have lost a key in a batch, once the batch can be read.</summary>
-    internal Action<IReadOnlyCollection<long>>? KeysDetached { get; set; }
-
-    /// <summary>Called on the applying thread before each compaction, once all earlier commands can be read.</summary>
-    internal Action<MvccStore>? Compacting { get; set; }
-
-    /// <summary>Records changes of leases and records for backups. Null if backups are off.</summary>
-    internal TableJournal? Journal { get; set; }
 
     /// <summary>Increases after a change of records becomes readable, and before the change is acknowledged.</summary>
     internal long RecordGeneration => Volatile.Read(ref _recordGeneration);
@@ -161,16 +157,17 @@ public sealed class KeyValueStateMachine
     /// <summary>Notified after each step of an erasure, and after each change of records, such as the state of the backups.</summary>
     internal ProgressSignal ErasureProgress { get; } = new();
 
-    /// <summary>Called after <see cref="Erasure"/> may have changed. It must only schedule work.</summary>
-    internal Action? ErasureChanged { get; set; }
-
     /// <summary>Rewrites the store's file for an erasure. Null until the store is opened.</summary>
     internal StoreRewriter? Rewriter { get; private set; }
 
     /// <summary>The receiver of the last state transfer, if there was one.</summary>
     internal TrackedReceiver? Receiver { get; private set; }
 
-    ILogEraser? IErasingMachine.Log { get; set; }
+    /// <summary>
+    /// The eraser of the node's log, or null if no node runs this state machine directly. It is not part of <see cref="IRaftNode"/>, because an
+    /// application's wrapper of a node could not forward it.
+    /// </summary>
+    internal ILogEraser? LogEraser { get; private set; }
 
     /// <summary>The active alarms.</summary>
     internal IReadOnlyList<StoreAlarm> Alarms => _alarms;
@@ -244,7 +241,9 @@ public sealed class KeyValueStateMachine
         ApplyFrom(commands, from, results);
     }
 
-    byte[]? IErasingMachine.RecordRemoval(NodeId member, string? address, int format) =>
+    void IStoreMachine.AttachLog(ILogEraser log) => LogEraser = log;
+
+    byte[]? IStoreMachine.RecordRemoval(NodeId member, string? address, int format) =>
         format < MachineFormat.Second ? null : CommandCodec.Write(new ChangeRecordsCommand([FormerMemberRecords.Add(member, address)])).ToArray();
 
     bool IApplyHints.TakeObserved() => Readers.TakeEntered() | Signal.HasListeners;
@@ -267,9 +266,9 @@ public sealed class KeyValueStateMachine
             transaction.RaiseFormat(MachineFormat.StoreFormat(commands[^1].Format));
             // An uncommitted batch leaves the cached sessions ahead of the store, so they are then reloaded.
             SessionTable sessions = _sessionsOf == Store ? _sessions : SessionTable.Load(transaction, SessionsMax);
-            TableJournal? journal = Journal;
+            TableJournal? journal = Settings.Journal;
             journal?.BeginBatch(Store);
-            CommandRunner runner = new(transaction, sessions, _alarms, GoOn, AnswerBytesMax, journal)
+            CommandRunner runner = new(transaction, sessions, _alarms, GoOn, Settings.AnswerBytesMax, journal)
             {
                 Transient = _sessionsOf == Store ? _transient : null,
             };
@@ -341,7 +340,7 @@ public sealed class KeyValueStateMachine
             return new StoreSnapshot(new StoreExport(Store.BeginBackup(), isDump: false));
     }
 
-    IMachineSnapshot IFormatAwareSnapshots.OpenSnapshot(int activeFormat)
+    IMachineSnapshot IStoreMachine.OpenSnapshot(int activeFormat)
     {
         if (!MachineFormat.CompressesCopies(activeFormat))
             return OpenSnapshot();
@@ -434,6 +433,7 @@ public sealed class KeyValueStateMachine
         }
         Signal.Restart(Store.Revision);
         ErasureChanged?.Invoke();
+        ErasureProgress.Notify();
     }
 
     private MvccStore OpenStore() => Load(MvccStore.Open(_directory!, _options));
@@ -472,7 +472,7 @@ public sealed class KeyValueStateMachine
 
     private void GoOn()
     {
-        if (IsGivenUp?.Invoke() == true)
+        if (Settings.IsGivenUp?.Invoke() == true)
             throw new OperationCanceledException("The store was closed before all commands were applied.");
     }
 

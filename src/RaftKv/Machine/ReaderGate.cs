@@ -6,7 +6,7 @@ internal sealed class ReaderGate
     private readonly object _gate = new();
     private readonly TaskCompletionSource _left = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _readers;
-    private long _emptied;
+    private TaskCompletionSource? _emptied;
     private bool _wasEntered;
     private bool _paused;
     private bool _closed;
@@ -31,25 +31,25 @@ internal sealed class ReaderGate
     /// <summary>Called when an admitted reader has finished.</summary>
     public void Leave()
     {
+        TaskCompletionSource? emptied;
         lock (_gate)
         {
             if (--_readers > 0)
                 return;
-            _emptied++;
+            (emptied, _emptied) = (_emptied, null);
             if (_paused)
                 Monitor.PulseAll(_gate);
             if (_closed)
                 _left.TrySetResult();
         }
+        emptied?.SetResult();
     }
 
-    /// <summary>Returns a test for whether the current readers have left. It passes once the gate has been empty, and blocks no reader.</summary>
-    public Func<bool> WatchDeparture()
+    /// <summary>Completes when the gate is next empty, on the thread of the last reader. It blocks no reader.</summary>
+    public Task WaitUntilEmptyAsync(CancellationToken cancellationToken)
     {
-        long awaited;
         lock (_gate)
-            awaited = _readers == 0 ? _emptied : _emptied + 1;
-        return () => Volatile.Read(ref _emptied) >= awaited;
+            return _readers == 0 ? Task.CompletedTask : (_emptied ??= new TaskCompletionSource()).Task.WaitAsync(cancellationToken);
     }
 
     /// <summary>Blocks new readers until <see cref="Resume"/>, and returns when all current readers have left.</summary>

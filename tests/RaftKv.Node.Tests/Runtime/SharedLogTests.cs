@@ -1,5 +1,6 @@
 using RaftKv.Node.Tests.Support;
 using RaftKv.Raft;
+using RaftKv.Storage;
 using RaftKv.Testing.Disk;
 
 namespace RaftKv.Node.Tests.Runtime;
@@ -126,9 +127,11 @@ public sealed class SharedLogTests : IDisposable
         return bytes;
     }
 
-    private sealed class ErasingMachine : IErasingMachine
+    private sealed class ErasingMachine : IStoreMachine
     {
-        public ILogEraser? Log { get; set; }
+        public ILogEraser? Log { get; private set; }
+
+        public StorageCorruptException? Damage => null;
 
         public LogPosition Applied { get; private set; }
 
@@ -139,6 +142,10 @@ public sealed class SharedLogTests : IDisposable
         public void Apply(ReadOnlySpan<Command> commands, ICommandResults results) => Applied = commands[^1].Position;
 
         public void Checkpoint() => Durable = Applied;
+
+        public void AttachLog(ILogEraser log) => Log = log;
+
+        public IMachineSnapshot OpenSnapshot(int activeFormat) => throw new NotSupportedException("A sole member sends no snapshots.");
 
         public byte[]? RecordRemoval(NodeId member, string? address, int format) => null;
     }

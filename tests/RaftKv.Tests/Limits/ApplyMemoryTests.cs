@@ -34,12 +34,13 @@ public sealed class ApplyMemoryTests : IDisposable
             Apply([.. Enumerable.Range(i, 100).Select(key => Put($"{key:D5}".PadRight(16_000, 'k'), 1, Lease))]);
         HeapPeak heap = new();
         int calls = 0;
-        _machine.IsGivenUp = () =>
+        bool SampleHeap()
         {
             if (++calls % 100 == 2)
                 heap.Look();
             return false;
-        };
+        }
+        _machine.Settings = new() { IsGivenUp = SampleHeap };
 
         Apply(how == "revoke" ? new RevokeLeaseCommand(Lease) : new OperationCommand(Operation.Delete(KeyRange.All)));
         Apply(Put("one more", 1));
@@ -87,7 +88,7 @@ public sealed class ApplyMemoryTests : IDisposable
     public void A_batch_applies_all_commands_but_builds_responses_only_up_to_its_size_limit()
     {
         Apply(Put("k", Megabyte));
-        _machine.AnswerBytesMax = 3 * Megabyte;
+        _machine.Settings = new() { AnswerBytesMax = 3 * Megabyte };
         PutOptions withPrevious = new() { ReturnPrevious = true };
         StoreCommand put = new OperationCommand(Operation.Put("k"u8.ToArray(), new byte[Megabyte], withPrevious));
 

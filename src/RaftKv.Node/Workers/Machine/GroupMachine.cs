@@ -55,8 +55,8 @@ internal sealed class GroupMachine
     /// <summary>Whether the state machine supports snapshots.</summary>
     public bool GivesState => _machine is ISnapshotMachine;
 
-    /// <inheritdoc cref="IDamageAwareMachine.Damage"/>
-    public StorageCorruptException? Damage => (_machine as IDamageAwareMachine)?.Damage;
+    /// <inheritdoc cref="IStoreMachine.Damage"/>
+    public StorageCorruptException? Damage => (_machine as IStoreMachine)?.Damage;
 
     /// <inheritdoc cref="ApplyQueue.IsHalted"/>
     public bool IsHalted => _queue.IsHalted;

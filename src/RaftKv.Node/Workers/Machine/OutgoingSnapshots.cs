@@ -80,7 +80,7 @@ internal sealed class OutgoingSnapshots(
     private ServedSnapshot? TryOpen(LogPosition atLeast)
     {
         IMachineSnapshot snapshot =
-            machine is IFormatAwareSnapshots aware ? aware.OpenSnapshot(publisher.Status.ActiveFormat.Machine) : machine.OpenSnapshot();
+            machine is IStoreMachine store ? store.OpenSnapshot(publisher.Status.ActiveFormat.Machine) : machine.OpenSnapshot();
         ServedSnapshot? served = null;
         try
         {

@@ -52,7 +52,6 @@ internal sealed class BackupKeeper : IDisposable
     {
         (_node, _machine, _reader, _settings, _seen) = (node, machine, reader, settings, (null, settings.Timestamp));
         settings.WarnOfPlace();
-        machine.Journal = new TableJournal(BackupState.RecordName);
         _threads = new BackupThreads(node.Time);
         _encryption = new EncryptionWatch(node, settings, _threads, ReadState);
         _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);

@@ -275,7 +275,8 @@ internal sealed class BackupWriter
             _record.RequireLeadership();
             BackupName name = new(state.History, Stamp(state.Last), from, source.Revision, full?.Name.Id ?? DrawId(), last?.Id ?? 0);
             long afterIndex = last is null ? full!.Index : state.Index;
-            IEnumerable<ReadOnlyMemory<byte>> content = source.Read(from, full is null ? state.Digests : null, _machine.Journal!, afterIndex);
+            IEnumerable<ReadOnlyMemory<byte>> content =
+                source.Read(from, full is null ? state.Digests : null, _machine.Settings.Journal!, afterIndex);
             await job.SaveAsync(name, Compresses ? ChangeCompression.Compress(content) : content).InPlace();
             state = state with { Last = name, Full = last is null ? null : state.Full, Digests = source.Digests, Index = source.Index };
             // A restore would still prefer a side branch to the new file. Audit again, so that the next round writes a file that wins.
