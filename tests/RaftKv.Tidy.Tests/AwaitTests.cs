@@ -22,9 +22,6 @@ public sealed class AwaitTests
 
     private static readonly string[] MayBlock =
     [
-        // This implements the waits of jobs that have a dedicated thread.
-        "BackupThreads",
-
         // These implement synchronous interfaces: reads of backup files, requests on an operator's connection, and IDisposable.
         "RangeStream", "TargetAttempt", "OperatorService", "BackupKeeper.Dispose",
     ];

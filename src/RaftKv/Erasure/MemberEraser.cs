@@ -8,6 +8,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage;
 
@@ -34,7 +35,7 @@ internal sealed class MemberEraser(
     private static readonly TimeSpan FollowerPatience = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    private readonly BackupThreads _threads = new(node.Time);
+    private readonly DedicatedThreads _threads = new(node.Time);
     private readonly ILogger _logger = StoreLog.Of(options);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _lock = new();
@@ -168,7 +169,7 @@ internal sealed class MemberEraser(
     private async Task RewriteStoreAsync(long revision)
     {
         StoreRewriter rewriter = machine.Rewriter!;
-        BackupThrottle throttle = new(Time, length => _threads.Rest(length, _closing.Token), _threads.Scheduler.Processors);
+        WorkThrottle throttle = new(Time, length => _threads.Rest(length, _closing.Token), _threads.Scheduler.Processors);
         long start = Time.GetTimestamp();
         try
         {

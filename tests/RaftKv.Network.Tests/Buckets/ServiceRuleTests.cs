@@ -4,6 +4,7 @@ using RaftKv.Backups.Buckets;
 using RaftKv.Backups.S3;
 using RaftKv.Encryption;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Tests.Network.Buckets;
 
@@ -106,7 +107,7 @@ public sealed class ServiceRuleTests
         ManualTime time = new();
         using MockBucket bucket = new(service);
         ((BucketTarget)bucket.Target).Time = time;
-        BackupJob job = new(bucket.Target, BackupKeys.None, null!, new BackupThreads(time));
+        BackupJob job = new(bucket.Target, BackupKeys.None, null!, new DedicatedThreads(time));
         List<TimeSpan> stalls = [];
         bucket.Received = bytes =>
         {

@@ -2,6 +2,7 @@ using RaftKv.Backups;
 using RaftKv.Backups.Buckets;
 using RaftKv.Encryption;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Threads;
 
 namespace RaftKv.Tests.Backups;
 
@@ -45,7 +46,7 @@ public sealed class NarrowLinkTests
 
         public Task SaveAsync(int bytes)
         {
-            (Time, _job) = (_time, new BackupJob(this, BackupKeys.None, null!, new BackupThreads(_time)));
+            (Time, _job) = (_time, new BackupJob(this, BackupKeys.None, null!, new DedicatedThreads(_time)));
             _job.Start(() => WriteAsync("file", new MemoryStream(new byte[bytes]), default));
             return _job.Running!;
         }

@@ -1,5 +1,6 @@
 using RaftKv.Backups;
 using RaftKv.Node.Tests.Support;
+using RaftKv.Node.Threads;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
@@ -132,7 +133,7 @@ public sealed class SavingTests
         ManualTime time = new();
         TimeSpan timer = TimeSpan.FromMilliseconds(timerMilliseconds);
         long start = time.GetTimestamp();
-        BackupThrottle pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer), processors);
+        WorkThrottle pace = new(time, rest => time.Advance(Math.Ceiling(rest / timer) * timer), processors);
 
         for (int step = 0; step < 1000; step++)
         {

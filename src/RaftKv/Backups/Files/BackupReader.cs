@@ -10,7 +10,7 @@ internal sealed class BackupReader
     public const int FilesAheadMax = 32;
 
     private readonly IBackupTarget _target;
-    private readonly BackupThreads _threads;
+    private readonly DedicatedThreads _threads;
     private readonly TargetRetry _retry;
     private readonly CancellationToken _cancellation;
     private bool _hasReadPlainFile;
@@ -28,7 +28,7 @@ internal sealed class BackupReader
     public BackupReader(
         IBackupTarget target, TimeProvider time, TimeProvider? timeoutClock, RestoreReporter? reporter, CancellationToken cancellationToken)
     {
-        (_target, _threads, Reporter, _cancellation) = (target, new BackupThreads(time), reporter, cancellationToken);
+        (_target, _threads, Reporter, _cancellation) = (target, new DedicatedThreads(time), reporter, cancellationToken);
         _retry = new TargetRetry(_threads, reporter, timeoutClock);
     }
 

@@ -3,7 +3,7 @@ using RaftKv.Node.Threads;
 namespace RaftKv.Backups;
 
 /// <summary>Repeats a restore's request to its target, with exponential backoff. The calling thread blocks meanwhile.</summary>
-internal sealed class TargetRetry(BackupThreads threads, RestoreReporter? reporter, TimeProvider? timeoutClock)
+internal sealed class TargetRetry(DedicatedThreads threads, RestoreReporter? reporter, TimeProvider? timeoutClock)
 {
     public static readonly TimeSpan TimeMax = TimeSpan.FromMinutes(5);
 

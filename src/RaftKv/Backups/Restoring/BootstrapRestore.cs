@@ -4,6 +4,7 @@ using RaftKv.Housekeeping;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Storage.Disk;
 using RaftKv.Storage.Mvcc;
@@ -30,7 +31,7 @@ internal sealed class BootstrapRestore(
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(50);
 
     private readonly int _pieceBytes = Math.Min(PieceBytesMax, options.RequestBytesMax - CommandOverhead);
-    private readonly BackupThreads _threads = new(node.Time);
+    private readonly DedicatedThreads _threads = new(node.Time);
 
     /// <summary>
     /// Completes when the member's store is usable. Waits only if the store is partly restored, or is empty with a restore configured.

@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using RaftKv.Calls;
 using RaftKv.Encryption;
+using RaftKv.Node.Threads;
 using RaftKv.Storage.Mvcc;
 
 namespace RaftKv.Backups;
@@ -16,15 +17,15 @@ internal sealed class BackupJob
     private readonly StoreReader _reader;
     private readonly IBackupTarget _target;
     private readonly BackupKeys _keys;
-    private readonly BackupThreads _threads;
-    private readonly BackupThrottle _pace;
+    private readonly DedicatedThreads _threads;
+    private readonly WorkThrottle _pace;
     private readonly long _start;
     private (MvccStore Store, IDisposable View)? _held;
 
-    public BackupJob(IBackupTarget target, BackupKeys keys, StoreReader reader, BackupThreads threads)
+    public BackupJob(IBackupTarget target, BackupKeys keys, StoreReader reader, DedicatedThreads threads)
     {
         (_target, _keys, _reader, _threads, _start) = (target, keys, reader, threads, threads.Time.GetTimestamp());
-        _pace = new BackupThrottle(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
+        _pace = new WorkThrottle(threads.Time, length => threads.Rest(length, _cancellation.Token), threads.Scheduler.Processors);
     }
 
     /// <summary>Completes when the work has finished. Null until <see cref="Start"/> is called.</summary>

@@ -3,6 +3,7 @@ using RaftKv.Commands;
 using RaftKv.Machine;
 using RaftKv.Node;
 using RaftKv.Node.Telemetry;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Records;
 using RaftKv.Storage;
@@ -31,7 +32,7 @@ internal sealed class BackupKeeper : IDisposable
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
-    private readonly BackupThreads _threads;
+    private readonly DedicatedThreads _threads;
     private readonly Func<BackupWriter> _beginTerm;
     private readonly EncryptionWatch _encryption;
     private readonly ITimer _passes;
@@ -52,7 +53,7 @@ internal sealed class BackupKeeper : IDisposable
     {
         (_node, _machine, _reader, _settings, _seen) = (node, machine, reader, settings, (null, settings.Timestamp));
         settings.WarnOfPlace();
-        _threads = new BackupThreads(node.Time);
+        _threads = new DedicatedThreads(node.Time);
         _encryption = new EncryptionWatch(node, settings, _threads, ReadState);
         _beginTerm = () => new BackupWriter(node, machine, reader, records, settings, _threads);
         TimeSpan pass = settings.Interval / 2 < PassMax ? settings.Interval / 2 : PassMax;

@@ -2,13 +2,14 @@ using System.Text;
 using RaftKv.Calls;
 using RaftKv.Machine;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Records;
 
 namespace RaftKv.Backups;
 
 /// <summary>Reads and writes the <see cref="BackupState"/> for one term, and decides which history the cluster's files belong to.</summary>
-internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
+internal sealed class BackupRecord(IRaftNode node, StoreReader reader, StoreRecords records, BackupSettings settings, DedicatedThreads threads)
 {
     // Stores the cluster's name. Unlike BackupState, this record is included in backups, so a restored cluster can tell whether it was renamed.
     private const string ClusterRecord = "raftkv/backup-cluster";

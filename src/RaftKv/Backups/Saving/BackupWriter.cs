@@ -1,6 +1,7 @@
 using RaftKv.Calls;
 using RaftKv.Commands;
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 using RaftKv.Records;
 
@@ -33,7 +34,7 @@ internal sealed class BackupWriter
     private readonly KeyValueStateMachine _machine;
     private readonly StoreReader _reader;
     private readonly BackupSettings _settings;
-    private readonly BackupThreads _threads;
+    private readonly DedicatedThreads _threads;
     private readonly BackupRecord _record;
     private readonly FileCheck _check;
     private volatile FullBackup? _full;
@@ -49,7 +50,7 @@ internal sealed class BackupWriter
     private string? _unrecordedFailure;
 
     public BackupWriter(
-        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, BackupThreads threads)
+        IRaftNode node, KeyValueStateMachine machine, StoreReader reader, StoreRecords records, BackupSettings settings, DedicatedThreads threads)
     {
         (_node, _machine, _reader, _settings, _threads) = (node, machine, reader, settings, threads);
         _record = new BackupRecord(node, reader, records, settings, threads);

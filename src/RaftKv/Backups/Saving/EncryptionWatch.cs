@@ -1,4 +1,5 @@
 using RaftKv.Node;
+using RaftKv.Node.Threads;
 using RaftKv.Raft;
 
 namespace RaftKv.Backups;
@@ -17,7 +18,7 @@ internal sealed class EncryptionWatch : IDisposable
     private Task _check = Task.CompletedTask;
     private string? _logged;
 
-    public EncryptionWatch(IRaftNode node, BackupSettings settings, BackupThreads threads, Func<BackupState> readState)
+    public EncryptionWatch(IRaftNode node, BackupSettings settings, DedicatedThreads threads, Func<BackupState> readState)
     {
         (_node, _settings) = (node, settings);
         if (settings.Keys.Current is null)

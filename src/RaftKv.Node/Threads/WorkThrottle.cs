@@ -1,4 +1,4 @@
-namespace RaftKv.Backups;
+namespace RaftKv.Node.Threads;
 
 /// <summary>
 /// Throttles a job to about half of the time while CPU or disk is contended, so that writers keep their share. Contention is assumed if there is only
@@ -7,7 +7,7 @@ namespace RaftKv.Backups;
 /// <param name="time">The clock for measuring work and pauses.</param>
 /// <param name="rest">Blocks for at least the given time.</param>
 /// <param name="processors">How many processors the process may use.</param>
-internal sealed class BackupThrottle(TimeProvider time, Action<TimeSpan> rest, int processors)
+internal sealed class WorkThrottle(TimeProvider time, Action<TimeSpan> rest, int processors)
 {
     // A step writes at most a few MiB. A disk that is not saturated finishes it within this time.
     private static readonly TimeSpan QuickStep = TimeSpan.FromMilliseconds(10);

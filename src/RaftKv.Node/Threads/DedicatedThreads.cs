@@ -1,9 +1,7 @@
-using RaftKv.Node.Threads;
+namespace RaftKv.Node.Threads;
 
-namespace RaftKv.Backups;
-
-/// <summary>Runs backup jobs. Jobs block on disks and backup targets, so each gets a dedicated thread and does not use the thread pool.</summary>
-internal sealed class BackupThreads(TimeProvider time)
+/// <summary>Runs long jobs, such as backups and erasures. They block on I/O, so each gets a dedicated thread outside the thread pool.</summary>
+internal sealed class DedicatedThreads(TimeProvider time)
 {
     public TimeProvider Time => time;
 
