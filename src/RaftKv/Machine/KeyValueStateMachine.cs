@@ -76,7 +76,7 @@ public sealed class KeyValueStateMachine
     /// <summary>Raised on the applying thread before each compaction, once all earlier commands can be read.</summary>
     internal event Action<MvccStore>? Compacting;
 
-    /// <summary>Raised after <see cref="Erasure"/> may have changed. Handlers must only schedule work.</summary>
+    /// <summary>Raised after <see cref="Erasure"/> or a member's report may have changed. Handlers must only schedule work.</summary>
     internal event Action? ErasureChanged;
 
     /// <summary>The MVCC store. You can read it at any time, but must not write it. The instance is replaced when a snapshot is installed.</summary>
@@ -258,7 +258,7 @@ public sealed class KeyValueStateMachine
         IReadOnlyList<LeaseChange> leases;
         IReadOnlyCollection<long>? detached;
         ClockRecord clockBefore = _clock;
-        ErasureRecord? erasure;
+        bool hasErasureStep;
         bool isProgress;
         long bytes = 0;
         using (MvccWriteTransaction transaction = Store.BeginWrite())
@@ -295,7 +295,7 @@ public sealed class KeyValueStateMachine
             Volatile.Write(ref _reserveEarnedBytes, _reserveEarnedBytes + runner.ReserveEarnedBytes);
             isProgress = runner.HasErasureStep || runner.TouchesRecords;
             Volatile.Write(ref _erasureCalledAt, runner.ErasureCalledAt ?? _erasureCalledAt);
-            (erasure, _erasure) = (runner.Erasure, runner.Erasure ?? _erasure);
+            (hasErasureStep, _erasure) = (runner.HasErasureStep, runner.Erasure ?? _erasure);
             (_sessions, _transient, _sessionsOf) = (sessions, runner.Transient, Store);
         }
         Rewriter?.Record(commands[from..]);
@@ -307,7 +307,7 @@ public sealed class KeyValueStateMachine
         // Cleanup keeps pace with the writes that make it necessary.
         Tidy(Math.Max(TidySteps / 4, commands.Length - from));
         Signal.Publish(Store.Revision);
-        if (erasure is not null)
+        if (hasErasureStep)
             ErasureChanged?.Invoke();
         if (isProgress)
             ErasureProgress.Notify();

@@ -69,6 +69,19 @@ public sealed class ClusterErasureTests
     }
 
     [Fact]
+    public void A_member_reports_again_when_a_delayed_report_overwrites_its_last_one()
+    {
+        _world = new StoreWorld(seed: 1, format: MachineFormat.Newest);
+        long revision = Run(Store.EraseAsync()).Revision;
+        _world.Cluster.Run(1_000_000);
+
+        _world.Run(Leader.Requests!.ProposeAsync(CommandCodec.Write(new EraseCommand(ErasureStep.Working, revision, Follower.Id.Value))));
+        _world.Cluster.Run(1_000_000);
+
+        Assert.True(Status().IsComplete);
+    }
+
+    [Fact]
     public void An_erasure_during_an_outage_of_the_backup_target_loses_no_restore_point()
     {
         long unsaved = OpenWithFailingBackups();
