@@ -1,6 +1,7 @@
 using RaftKv.Leases;
 using RaftKv.Node.Tests.Support;
 using RaftKv.Testing;
+using RaftKv.Testing.World;
 using RaftKv.Tests.Support;
 using RaftKv.Transactions;
 
@@ -60,13 +61,12 @@ public sealed class DeploymentTests
     }
 
     [Theory]
-    [InlineData(1, "read")]
-    [InlineData(1, "serializable read")]
-    [InlineData(1, "transaction")]
-    [InlineData(3, "read")]
-    public async Task Downtime_counts_against_an_expiring_key_but_not_against_a_lease(int members, string first)
+    [InlineData("read")]
+    [InlineData("serializable read")]
+    [InlineData("transaction")]
+    public async Task Downtime_counts_against_an_expiring_key_but_not_against_a_lease(string first)
     {
-        await using MemoryCluster cluster = await MemoryCluster.StartAsync(members, _time, OneMember.RequestTime);
+        await using MemoryCluster cluster = await MemoryCluster.StartAsync(1, _time, OneMember.RequestTime);
         KeyValueStore leader = await cluster.WaitForLeaderAsync();
         await PutBothAsync(leader, 5 * Second);
         _time.Advance(Second);
@@ -85,6 +85,26 @@ public sealed class DeploymentTests
             : await store.GetAsync("expiring", new ReadOptions { Serializable = first != "read" }) is null);
         Assert.Equal(4 * Second, (await store.Leases.GetAsync(1))!.Remaining);
     }
+
+    // Runs in virtual time, because the remaining time is exact only if the member that stops first is still the leader.
+    [Fact]
+    public void Downtime_of_three_members_counts_against_an_expiring_key_but_not_against_a_lease() => SimulatedMember.Run(3, _time, async member =>
+    {
+        await PutBothAsync(member.Store, 5 * Second);
+        _time.Advance(Second);
+        await member.Store.Leases.GetAsync(1);
+        foreach (KeyValueStore store in member.Stores.OrderBy(store => store != member.Store))
+            await store.DisposeAsync();
+        await member.SettleAsync();
+        foreach (SimulatedNode node in member.Cluster.Nodes)
+            node.Kill();
+
+        _time.Advance(12 * Second);
+        KeyValueStore[] restarted = [.. member.Cluster.Nodes.Select(member.Start)];
+
+        Assert.Null(await restarted[0].GetAsync("expiring"));
+        Assert.Equal(4 * Second, (await restarted[0].Leases.GetAsync(1))!.Remaining);
+    });
 
     [Fact]
     public void A_transfer_of_leadership_does_not_extend_a_held_lease() => SimulatedMember.Run(3, _time, async member =>

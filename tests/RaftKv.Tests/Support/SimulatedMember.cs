@@ -22,6 +22,7 @@ internal sealed class SimulatedMember
     private static readonly AsyncLocal<SimulatedMember?> _running = new(static change => change.CurrentValue?.CheckThread());
 
     private readonly Thread _thread = Thread.CurrentThread;
+    private readonly Func<SimulatedNode, KeyValueStore> _open;
     private volatile string? _foreignStack;
 
     private SimulatedMember(int members, TimeProvider? leaseTime, BackupOptions? backup)
@@ -34,15 +35,14 @@ internal sealed class SimulatedMember
             OpenMachine = static (_, directory) => new KeyValueStateMachine(directory, _files, wakesWatchesInline: true),
             Formats = new LogFormatRange(LogFormat.First, newest),
         });
-        Stores = [.. Cluster.Nodes.Select(Open)];
-        Cluster.RunUntil(() => Cluster.Nodes.All(node => node.Requests!.Status.ActiveFormat == newest));
-        Cluster.Run(SettleMicros);
-        Store = Stores.Single(static store => store.Status.Role == Role.Leader);
-
-        KeyValueStore Open(SimulatedNode node) => KeyValueStore.Over(
+        _open = node => KeyValueStore.Over(
             node.Requests!,
             (KeyValueStateMachine)node.Machine!,
             new KeyValueStoreOptions { TimeProvider = node.Requests!.Time, LeaseTimeProvider = leaseTime, Backup = backup });
+        Stores = [.. Cluster.Nodes.Select(_open)];
+        Cluster.RunUntil(() => Cluster.Nodes.All(node => node.Requests!.Status.ActiveFormat == newest));
+        Cluster.Run(SettleMicros);
+        Store = Stores.Single(static store => store.Status.Role == Role.Leader);
     }
 
     public SimulatedCluster Cluster { get; }
@@ -82,6 +82,13 @@ internal sealed class SimulatedMember
     {
         foreach (string key in keys)
             await Store.PutAsync(key, key);
+    }
+
+    /// <summary>Starts a stopped member, and returns its new store.</summary>
+    public KeyValueStore Start(SimulatedNode node)
+    {
+        node.Start();
+        return _open(node);
     }
 
     private void Drive(Func<SimulatedMember, Task> test)
