@@ -130,7 +130,9 @@ public sealed class FailureTests(Homes homes)
         await client.PutAsync("closed", "1");
         Assert.True(await next);
         next = watch.MoveNextAsync();
+        Task empty = client.WatchAsync(KeyRange.Between("b", "a"), new WatchOptions { FromRevision = 1 }).FirstAsync().AsTask();
         await client.DisposeAsync();
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => empty.WaitAsync(Until.Patience));
         await Assert.ThrowsAsync<ObjectDisposedException>(async () => await next);
         RaftKvException refused = await Assert.ThrowsAsync<RaftKvException>(async () => await client.PutAsync("closed", "2"));
         Assert.Equal((RaftKvError.Stopped, WriteOutcome.NotApplied), (refused.Error, refused.Outcome));

@@ -20,7 +20,7 @@ internal sealed class RemoteWatchHub(
     private readonly Lock _lock = new();
     private readonly Dictionary<RemoteWatch, WatchGroup> _groupOf = [];
     private readonly List<WatchGroup> _groups = [];
-    private bool _isClosed;
+    private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Delivers the changes of a range.</summary>
     /// <param name="range">The keys.</param>
@@ -31,9 +31,9 @@ internal sealed class RemoteWatchHub(
         KeyRange range, WatchOptions options, Task<long> from, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long next = await from.WaitAsync(cancellationToken).ConfigureAwait(false);
-        // Servers reject an empty range. Nothing can change in it, so just wait.
+        // Servers reject an empty range. Nothing can change in it, so wait until the client closes. Joining then fails.
         if (Interval.IsEmpty(range))
-            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken).ConfigureAwait(false);
+            await _closed.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
         RemoteWatch watch = new(range, options, next, bufferBytes);
         Join(watch);
         metrics.Watching(1);
@@ -55,7 +55,7 @@ internal sealed class RemoteWatchHub(
         Task running;
         lock (_lock)
         {
-            _isClosed = true;
+            _closed.TrySetResult();
             running = Task.WhenAll([.. _groups.Select(group => group.CloseAsync(Closed()))]);
         }
         // Ignore the streams' failures, because the watches have already ended.
@@ -68,7 +68,7 @@ internal sealed class RemoteWatchHub(
     {
         lock (_lock)
         {
-            if (_isClosed)
+            if (_closed.Task.IsCompleted)
                 throw Closed();
             if (_groups is not [.., { IsRetired: false }])
             {
