@@ -169,8 +169,9 @@ public sealed class WatchSet : IDisposable
         }
         catch (CompactedException compacted)
         {
-            Remove(watcher.Id);
-            return new WatchNews { Id = watcher.Id, Ended = compacted };
+            // Another thread may have replaced the watch with a new one that has the same ID.
+            lock (_lock)
+                return !watcher.IsOver && Remove(watcher.Id) ? new WatchNews { Id = watcher.Id, Ended = compacted } : null;
         }
         catch (RaftKvException failure) when (failure.Error == RaftKvError.Repairing)
         {
