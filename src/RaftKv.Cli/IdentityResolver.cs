@@ -39,7 +39,8 @@ internal static class IdentityResolver
     // the next start completes it.
     public static MemberIdentity Force(string dataDirectory, string? logDirectory, MemberIdentity known)
     {
-        string next = known.NextStoreName ?? StoreNames[Array.IndexOf(StoreNames, known.StoreName) + 1];
+        string next = known.NextStoreName ?? StoreNames.ElementAtOrDefault(Array.IndexOf(StoreNames, known.StoreName) + 1)
+            ?? throw new SettingsException($"a new cluster was already forced {ForcedMax} times, which is the limit; restore a backup instead");
         // Check before recording NextStoreName. Otherwise the next start would complete an operation that was refused.
         string store = DataLayout.Store(dataDirectory);
         LayoutMigration.RequireStopped(store);
